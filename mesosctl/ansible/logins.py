@@ -3,8 +3,9 @@
 Ansible takes each option from a host variable. The port, for example, comes from `ansible_ssh_port` or `ansible_port`.
 If no variable sets the option, Ansible's configuration and command line apply (see `mesosctl.ansible.configured`).
 
-The cluster stores each member's user, port, address and bastion. So mesosctl's Ansible roles must arrive at the same
-four values as an exported inventory does, and both use this module.
+Both mesosctl's Ansible roles and the export to an inventory file use this module, because their results must agree. The
+cluster stores each host's SSH user, port, address and bastion. Those stored values should not change when a user
+switches between a playbook and the exported inventory.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ class Login:
         self._arguments = _parse_ssh_arguments(" ".join(self.option(option) for option in SSH_ARGUMENT_OPTIONS))
 
     def option(self, name: str) -> str:
-        """Return the value of one of Ansible's options for this host, or "" if it has none."""
+        """Return the value of one of Ansible's options for this host, or "" if the option is not set."""
         values = (self._get_variable(variable) for variable in VARIABLES_BY_OPTION[name])
         return str(next(filter(None, values), self._configured.get(name, "")))
 
@@ -70,12 +71,13 @@ class Login:
         return (self.option("connection") or "ssh").rpartition(".")[2] in SSH_CONNECTION_PLUGINS
 
     def get_route_settings(self, address: str, cluster_ssh: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the host's `ssh` settings that are the same for every operator.
+        """Return the host's `ssh` settings that do not depend on who runs mesosctl, unlike key files or passwords.
 
-        These are `user` and `port`, and if needed also `address` and `jump` (the bastions).
+        These settings are `user` and `port`, and if needed also `address` and `jump` (the bastions).
 
-        The parameter `address` is the host's address in the cluster. `cluster_ssh` is the Ansible variable
-        `mesosctl_cluster.ssh`, which has the settings for all hosts.
+        The parameter `address` is the host's address in the cluster. The setting `address` is only needed if SSH
+        connects to a different address. `cluster_ssh` is the Ansible variable `mesosctl_cluster.ssh`, which has the
+        settings for all hosts.
         """
         if not self.is_over_ssh:
             user = self._variables.get("ansible_user") or cluster_ssh.get("user", "root")
@@ -100,20 +102,21 @@ class Login:
 
     @property
     def jump(self) -> str:
-        """The host's bastions, as a value for the setting `ssh.jump`.
+        """The host's bastions, in the format of the setting `ssh.jump`.
 
-        The value is "" if there are no bastions, or if that setting cannot express them.
+        The value is "" if there are no bastions, or if the format cannot express them.
         """
         jump = self._arguments.get("proxyjump") or _extract_bastion(self._arguments.get("proxycommand", ""))
         try:
             return "" if jump == "none" else formats.parse_jump(jump)
+        # `Wrong` is the parser's exception for an invalid value.
         except Wrong:
             return ""
 
     def explain_login_problem(self, ssh: Mapping[str, Any]) -> str:
-        """Return why mesosctl could not log in with the settings `ssh`, and what the user must add.
+        """Return a message if the exported settings `ssh` will not let mesosctl log in, and otherwise "".
 
-        Return "" if nothing is missing.
+        The message gives the reason, and says what the user must add.
         """
         if not self.is_over_ssh:
             return "Ansible does not use SSH, but mesosctl does: describe the login in mesosctl_cluster.ssh"
@@ -131,10 +134,11 @@ class Login:
         return ""
 
     def _get_variable(self, name: str) -> object:
+        """Return the value of a host variable, or None if the variable is not set or cannot be evaluated."""
         try:
             return self._variables.get(name)
-        # The value may be a template that refers to a play's variables. Ansible has those only for the task's own host,
-        # so the evaluation can fail for other hosts.
+        # The value may be a template that refers to a play's variables. Ansible provides play variables only for the
+        # task's own host, so the evaluation can fail for other hosts.
         except Exception:
             return None
 
@@ -146,11 +150,13 @@ class Login:
 
 @functools.cache  # most hosts have the same arguments
 def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
-    """Parse arguments of ssh into a mapping from option to value. As in ssh, an option's first value counts.
+    """Parse the command line of ssh into a dict. As in ssh, the first value of a repeated argument counts.
 
-    For example, `-p 22 -o User=me -F file host` gives `{"port": "22", "user": "me", "-F": "file", "": "host"}`. Options
-    that are given with `-o`, and the flags in `KEYWORDS_BY_FLAG`, are stored under the lower-case keyword of
-    ssh_config. Other flags are stored under the flag itself, and the operands under "".
+    For example, `-p 22 -o User=me -F file host` gives `{"port": "22", "user": "me", "-F": "file", "": "host"}`.
+
+    An argument `-o KEYWORD=VALUE` is stored under the keyword in lower case. A flag from `KEYWORDS_BY_FLAG` is stored
+    under its equivalent keyword. Any other flag is stored under the flag itself. The remaining words, such as the host,
+    are stored under "".
 
     The result is empty if the arguments are invalid.
     """
@@ -176,7 +182,8 @@ def _extract_bastion(proxy_command: str) -> str:
     program, _, arguments = proxy_command.partition(" ")
     parsed = _parse_ssh_arguments(arguments)
     is_forwarding = Path(program).name == "ssh" and parsed.get("-W") in ("%h:%p", "[%h]:%p")
-    # The result can only express a user, a host and a port. It would lose these options.
+    # The result has the form `user@host:port`, so it cannot express the following options. If the command uses any of
+    # them, report no bastion instead of an incomplete one.
     has_other_options = any(keyword in parsed for keyword in ("identityfile", "proxyjump", "proxycommand", "-F"))
     if not is_forwarding or has_other_options:
         return ""

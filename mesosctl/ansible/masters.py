@@ -23,7 +23,10 @@ from mesosctl.templates.filters import sh
 
 
 class ApisOnHosts(ClusterApis):
-    """The API clients for a playbook's safety checks. Like `ClusterApis`, but with another client for the master."""
+    """The API clients for a playbook's safety checks. Only the master's client differs from the base class.
+
+    `context` provides the cluster and the connections to its hosts.
+    """
 
     def __init__(self, context: ClusterReader) -> None:
         super().__init__(context.cluster)
@@ -54,10 +57,11 @@ class _MasterOnHosts(Master):
 
 
 def _build_request_program(cluster: Cluster, host: Host, path: str) -> str:
-    """Return a shell program that requests `path` from the master on `host`, and prints the response.
+    """Return a shell program that requests `path` from the master on `host`. The program must run on that host.
 
-    The program must run on that host. It keeps the password in an environment variable, because other users can read
-    command lines.
+    The program first puts `user:password` into the environment variable `_login`, because other users could read a
+    password on a command line. It then sends the request, and reports the response under the name `answer`.
+    `pack_output` compresses the response into one base64 word, and `unpack_ok_response` later decodes that word.
     """
     login = endpoints.find_login(cluster, Role.MASTER)
     request = local_http.make_request_command(
@@ -79,6 +83,8 @@ def find_masters_without_login(context: ClusterReader, agent: Host) -> list[str]
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
     quoted_principal = f'"{agent_principal(agent.name)}"'
 
+    # Search each master's credentials file for the agent's principal (its user name). A master whose file lacks the
+    # principal reports a value named `unknown`.
     with context.open_run() as run:
         answers = probe.ask(
             run, "logins", lambda host: f"grep -qsF {sh(quoted_principal)} {sh(path)} || tell unknown yes\n"

@@ -1,8 +1,8 @@
 """Shares values between the processes of one Ansible playbook run, through encrypted files.
 
-Some results, such as the outcome of the safety checks, are computed once and needed by all tasks. They cannot stay in
-memory, because Ansible starts a new process for each task and host. They cannot be put into Ansible's variables either:
-they contain passwords and keys, and Ansible's callbacks and fact caches would expose those.
+Some results, such as the outcome of the safety checks, are computed once and needed by all tasks. These results cannot
+stay in a process's memory, because Ansible starts a new process for each task and host. Ansible's variables are
+unsuitable too: the results contain passwords and keys, which Ansible's callbacks and fact caches would expose.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class RunMemory:
     scope: str = ""
 
     def within(self, scope: str) -> RunMemory:
-        """Return a view of the store with its own namespace."""
+        """Return a view of the store in which all names belong to the namespace `scope`."""
         return replace(self, scope=f"{self.scope}/{scope}")
 
     def once(
@@ -123,10 +123,11 @@ class _Pickler(pickle.Pickler):
         if kind is MappingProxyType:
             return _restore_mapping_proxy, (dict(value),)
         if kind is NotGathered:
-            # `NotGathered` is a placeholder for a host fact that was not gathered. Using it raises an error, so its
-            # name is read through `vars`.
+            # `NotGathered` is a placeholder for a host fact that was not gathered. Almost any use of the placeholder
+            # raises an error, so read its `_name` through `vars`.
             return NotGathered, (vars(value)["_name"],)
-        if kind is Cluster:  # without its cache of derived values
+        # Store only the constructor's arguments. The other fields of a `Cluster` are a cache of derived values.
+        if kind is Cluster:
             return _restore_cluster, (
                 {field.name: getattr(value, field.name) for field in fields(value) if field.init},
             )

@@ -1,11 +1,12 @@
 """Gives mesosctl's Ansible actions a view of the running playbook: the cluster, Ansible's hosts, and connections.
 
-The user declares the cluster in one of two ways: in a mesosctl inventory file, or with Ansible's groups and variables.
-The variable `mesosctl_cluster` (`variables.SETTINGS`) then has the cluster's settings, and `mesosctl_host`
-(`variables.HOST`) has the settings of one host.
+The user declares the cluster either in a mesosctl inventory file, or with Ansible's groups and variables. In the second
+case, the variable `mesosctl_cluster` (`variables.SETTINGS`) has the cluster's settings, and `mesosctl_host`
+(`variables.HOST`) has the settings of one host. Ansible's inventory may also have hosts that do not belong to the
+cluster. The code calls them *outsiders*, and the cluster's hosts *members*.
 
 A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two. `Playbook`
-also builds the `Gate`, which runs the safety checks once for all tasks.
+also builds the `Gate`, the object that runs the safety checks once for all tasks.
 """
 
 from __future__ import annotations
@@ -44,9 +45,7 @@ UNDEFINED_VARIABLE_ERRORS = (AnsibleUndefinedVariable, UndefinedError)
 
 
 def open_run_memory() -> RunMemory:
-    """Return the key-value store through which the tasks of this playbook run, each in its own process, share
-    results.
-    """
+    """Return a key-value store that all tasks of this playbook run share, although each has its own process."""
     return RunMemory(internals.get_run_folder())
 
 
@@ -68,10 +67,11 @@ class Playbook:
     def gate(self) -> Gate:
         """The gate that runs the safety checks for this task's cluster.
 
-        Plays and roles may declare the cluster differently. The checks run once for each distinct declaration.
+        Different plays and roles may declare the cluster differently. The checks run once for each distinct
+        declaration.
         """
-        # `accepted` has the ids of the failed safety checks that the operator overrides, as a list or as a
-        # comma-separated string.
+        # The operator can override failed safety checks by putting their ids into the variable `mesosctl_accept`
+        # (`ACCEPT`). The value is a list or a comma-separated string.
         accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
         accepted_ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
         writes = not internals.is_check_mode(self._action)
@@ -80,6 +80,7 @@ class Playbook:
             read=self.load_cluster,
             connect=self.make_transport,
             is_selected=lambda cluster, host: self.ansible_name(cluster, host) in self._hosts_within_limit,
+            # Tasks only share the result of the checks if they agree on check mode and on the overridden checks.
             memory=self._memory.within(f"{writes} {accepted_ids}"),
             warn=self.warnings.append,
             run_id=RUN_ID,
@@ -93,14 +94,15 @@ class Playbook:
     def load_cluster(self, *, outsider: str = "") -> Cluster:
         """Return the cluster as it is declared, without contacting any host.
 
-        `outsider` may name an Ansible host that is in none of the cluster's groups. That host is then added to the
-        cluster without a role. `outsider` is ignored if the cluster comes from an inventory file.
+        `outsider` may name an Ansible host that is in none of the cluster's groups. That host is added to the cluster
+        without a role such as master or agent. `outsider` is ignored if the cluster comes from an inventory file.
         """
         if self._inventory:
             return resolve_cluster(load_inventory(self._inventory))
 
-        # `read_declaration` requires one host name, and adds that host if it is in no group. If there is no outsider,
-        # pass any member, so that nothing is added. If there are no members either, pass the task's own host.
+        # `read_declaration` always takes one host name, and adds that host to the cluster unless it is already a
+        # member. To add nothing, pass the name of any member. The task's own host is the fallback for a cluster without
+        # members.
         host = outsider or next(iter(self._grouped_hosts), self._task_vars["inventory_hostname"])
         declaration = variables.read_declaration(
             self._settings, self.groups, self._hostvars, host, self._inventory_folder, configured=self._login_options
@@ -131,8 +133,8 @@ class Playbook:
 
     def name_in_cluster(self, name: str) -> str:
         """Translate a host's name in Ansible to its name in the cluster."""
-        # `mesosctl_host.name` may refer to Ansible's facts. Facts are gathered only for the cluster's hosts, so the
-        # variable may be undefined for another host. Such a host keeps its name.
+        # The name in the cluster is `mesosctl_host.name`, which may refer to Ansible's facts. Facts are gathered only
+        # for members, so evaluating the name can fail for an outsider. Such a host keeps its Ansible name.
         with suppress(*UNDEFINED_VARIABLE_ERRORS):
             return variables.host_name(name, self._hostvars[name])
         return name
@@ -141,7 +143,8 @@ class Playbook:
     def groups(self) -> Mapping[str, Sequence[str]]:
         """The hosts in each of the cluster's Ansible groups.
 
-        The keys are the standard group names, such as `zookeeper`, even if the user has chosen other names.
+        The keys are the standard group names, such as `zookeeper`. This holds even if the user has chosen other names
+        with the variable `mesosctl_groups` (`variables.GROUPS`).
         """
         renamed = self._templar.template(self._task_vars.get(variables.GROUPS, {}))
         return variables.cluster_groups(self._task_vars["groups"], renamed)
@@ -158,8 +161,9 @@ class Playbook:
 
     @cached_property
     def _memory(self) -> RunMemory:
-        """This task's namespace in the shared store. Tasks share a namespace if they declare the cluster
-        identically.
+        """This task's namespace in the shared store.
+
+        The namespace is a hash of the cluster's declaration, so tasks share it if they declare the cluster identically.
         """
         if not self._inventory:
             document = variables.build_document(self._settings, self.groups, self._hostvars, self._login_options)
@@ -167,7 +171,7 @@ class Playbook:
         elif self._inventory.is_file():
             declaration = os.fsencode(self._inventory.absolute()) + self._inventory.read_bytes()
         else:
-            # The file is missing, which is reported when it is loaded.
+            # The file is missing. `load_cluster` will report that.
             declaration = os.fsencode(self._inventory)
         return open_run_memory().within(hashlib.sha256(declaration).hexdigest())
 
@@ -207,9 +211,9 @@ class Playbook:
     def _evaluate_settings(self) -> object:
         """Evaluate `mesosctl_cluster` and return its value.
 
-        Raises one of `UNDEFINED_VARIABLE_ERRORS` if the value refers to an undefined variable. Every host's
-        `mesosctl_host` is evaluated too, only to raise that error now. Otherwise Ansible would evaluate `mesosctl_host`
-        later, when it is too late to gather facts.
+        Raises one of `UNDEFINED_VARIABLE_ERRORS` if the value refers to an undefined variable. The caller reacts to
+        that error by gathering facts. Every member's `mesosctl_host` may need facts too. So this method also evaluates
+        those variables, only to provoke the error while the caller can still react.
         """
         settings = self._templar.template(self._task_vars.get(variables.SETTINGS, {}))
         for name in self._grouped_hosts:
@@ -232,6 +236,7 @@ class Playbook:
             for name in self._grouped_hosts:
                 host_variables = self.variables_of(name)
                 action = internals.copy_action_for_host(self._action, host_variables)
+                # Ansible keeps the current task in a context variable, so the thread needs a copy of the context.
                 futures[name] = pool.submit(copy_context().run, gather, action, host_variables)
         return {name: facts for name, future in futures.items() if (facts := future.result())}
 
@@ -248,27 +253,27 @@ class Playbook:
 
     def ansible_name(self, cluster: Cluster, host: Host) -> str | None:
         """Return Ansible's name for a present or former member, or None if Ansible's inventory lacks the host."""
-        # A new host may have taken over a former member's name. So compare `entry` too, which is the address under
-        # which the host is declared.
+        # A new host may have taken over a former member's name, so an equal name does not prove that `host` is still a
+        # member. Also compare `entry`, the address under which the host is declared.
         is_present = cluster.has_host(host.name) and cluster.host(host.name).entry == host.entry
         if is_present:
             return self._member_ansible_names.get(host.name)
         return self._outsider_ansible_names.get(host.entry) or self._outsider_ansible_names.get(host.name)
 
     def variables_of(self, name: str) -> Mapping[str, Any]:
-        """Return the variables that this task would have on a host. Unlike `hostvars`, they include the play's."""
+        """Return the variables that this task would have on a host. Unlike `hostvars`, they include play variables."""
         return internals.get_task_variables(self._action, name)
 
     @cached_property
     def _member_ansible_names(self) -> Mapping[str, str]:
-        """Ansible's name for each member, by its name in the cluster."""
+        """A mapping from each member's name in the cluster to its name in Ansible."""
         return {self.name_in_cluster(name): name for name in self._all_hosts if self.is_member(name)}
 
     @cached_property
     def _outsider_ansible_names(self) -> Mapping[str, str]:
-        """Ansible's name for each host outside the cluster. `ansible_name` looks for former members here.
+        """A mapping to the Ansible names of the outsiders. `ansible_name` uses it to find former members.
 
-        Each host has two keys: the name and the address that it would have had as a member.
+        Each outsider appears under two keys: the name and the address that the host would have as a member.
         """
         ansible_names = {}
         for name in set(self._all_hosts) - set(self._member_ansible_names.values()):

@@ -1,9 +1,11 @@
 """Prepares an inventory that was built from Ansible's variables for being saved as a file.
 
-The *document* is that inventory as nested dicts. It cannot be saved as it is, for two reasons. It contains passwords in
-plain text, and its relative paths start at the folder of Ansible's inventory. These functions replace each secret with
-a reference such as `env:MESOSCTL_PROXY_PASSWORD`, and adjust the paths to the new file's folder. Their caller is
-`variables.export_inventory`.
+The functions work on the *document*, which is that inventory as nested dicts. Two things must change before the
+document can be saved. Each secret in plain text is replaced with a reference to an environment variable, such as
+`env:MESOSCTL_PROXY_PASSWORD`. Relative paths start at the folder of Ansible's inventory, and are adjusted to start at
+the new file's folder.
+
+The caller is `variables.export_inventory`.
 """
 
 from __future__ import annotations
@@ -28,11 +30,11 @@ PASSWORDS = {"password": "password", "sudo_password": "become_pass"}
 def replace_secrets_with_references(document: Document, paths: Iterable[KeyPath], proxy: Proxy) -> None:
     """Replace the secrets in the document with references to environment variables, in place.
 
-    `paths` has the keys that lead to each secret, such as `("proxy", "password")`. `proxy` has the document's parsed
-    proxy settings.
+    Each item of `paths` is the sequence of keys that leads to one secret, such as `("proxy", "password")`. `proxy` has
+    the document's parsed proxy settings.
     """
     for path in paths:
-        # A secret in the `proxy` section other than `password` is a URL that contains the credentials.
+        # In the `proxy` section, a secret is either the key `password`, or a URL like `http://user:password@proxy`.
         is_proxy_url = path[0] == "proxy" and path[-1] != "password"
         if is_proxy_url:
             document["proxy"] = _with_separate_login(document["proxy"], proxy)
@@ -46,7 +48,7 @@ def replace_secrets_with_references(document: Document, paths: Iterable[KeyPath]
 
 
 def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
-    """Add Ansible's key files and passwords to each host's `ssh` section, unless the section already has them.
+    """Add Ansible's key files and passwords to each host's `ssh` section, unless the section already has such settings.
 
     `logins` tells how Ansible logs in to each host, by host name. A password becomes a reference to an environment
     variable. Hosts with the same password share one variable.
@@ -67,8 +69,8 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
                 hosts_by_password.setdefault(password, []).append(name)
 
         for names in hosts_by_password.values():
-            # If all hosts have the same password, the variable is MESOSCTL_SSH_PASSWORD, for example. Otherwise its
-            # name includes the first host that uses the password: MESOSCTL_HOSTS_WEB1_SSH_PASSWORD.
+            # If all hosts have the same password, the variable has a name like MESOSCTL_SSH_PASSWORD. Otherwise the
+            # name includes the first host that uses the password, as in MESOSCTL_HOSTS_WEB1_SSH_PASSWORD.
             path = ("ssh", key) if len(hosts_by_password) == 1 else ("hosts", names[0], "ssh", key)
             for name in names:
                 document["hosts"][name]["ssh"][key] = _make_env_reference(path)
@@ -88,8 +90,9 @@ def rebase_paths(value: Any, files: Collection[Path], source: Path, target: Path
         return value
 
     path = value.removeprefix("file:")
+    # An absolute path resolves to the same file from both folders, and needs no change.
     is_relative = resolve_path(path, source) != resolve_path(path, target)
-    # A path with `{host}` stands for one file for each host.
+    # A path may contain the placeholder `{host}`, as in `certs/{host}.pem`. Let the placeholder match any host name.
     pattern = re.escape(str(resolve_path(path, source))).replace(re.escape("{host}"), ".+")
     if is_relative and any(re.fullmatch(pattern, str(file)) for file in files):
         return value.removesuffix(path) + os.path.relpath(resolve_path(path, source), target)
@@ -97,16 +100,20 @@ def rebase_paths(value: Any, files: Collection[Path], source: Path, target: Path
 
 
 def list_secret_variables(text: str) -> list[str]:
-    """Return the names of the environment variables that an exported inventory refers to. `text` is its content."""
+    """Return the names of the environment variables that the text of an exported inventory refers to."""
     return sorted(set(re.findall(r"\benv:(MESOSCTL_\w+)", text)))
 
 
 def _with_separate_login(declared: str | Document, proxy: Proxy) -> Document:
-    """Return the `proxy` section with the credentials moved out of its URLs, into `username` and `password`."""
+    """Return the `proxy` section with the credentials moved out of its URLs, into `username` and `password`.
+
+    `declared` is the original section. It may be a single URL, which stands for both `http` and `https`.
+    """
     section = dict.fromkeys(("http", "https"), declared) if isinstance(declared, str) else dict(declared)
     for scheme in ("http", "https", "ftp"):
+        # A URL's key may be spelled as the scheme itself, or as a synonym that the inventory format accepts.
         for key in section.keys() & {scheme, *PROXY.keys[scheme].synonyms}:
-            # Remove `user:password@` from the URL, unless the key is empty.
+            # Remove `user:password@` from the URL. An empty value stays empty.
             section[key] = section[key] and re.sub(r"^(\w+://)?.*@", r"\1", section[key])
     return section | {"username": proxy.username, "password": _make_env_reference(("proxy", "password"))}
 

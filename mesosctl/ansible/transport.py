@@ -26,8 +26,9 @@ from mesosctl.transport import Completed, Connection, TransportError
 class AnsibleTransport:
     """Opens connections to the cluster's hosts through Ansible. The connections can only run shell programs.
 
-    `action_on(host)` returns a copy of the task's action that is connected to that host, or None if Ansible does not
-    know the host. `action_on` may raise AnsibleError.
+    In Ansible, a connection belongs to an action plugin object. `action_on(host)` returns a copy of the task's action
+    plugin that is connected to the given host. It returns None if Ansible does not know the host, and may raise
+    AnsibleError.
     """
 
     def __init__(self, action_on: Callable[[Host], ActionBase | None]) -> None:
@@ -58,6 +59,7 @@ class AnsibleTransport:
             if action is None:
                 raise TransportError("unresolvable", "Ansible's inventory has no such host", host=host.name)
             self._opened.append(connection := _Connection(host.name, action, context))
+        # `_Connection` implements only the part of `Connection` that runs programs.
         return cast(Connection, connection)
 
     def interrupt(self) -> None:

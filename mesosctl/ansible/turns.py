@@ -1,16 +1,17 @@
 """The Ansible action `mesosctl_turns`, which decides in which order the hosts of a play restart a service.
 
     - mesosctl_turns:
-        stage: zookeeper              # the stage of `mesosctl bootstrap` that sets up the service
+        stage: zookeeper              # identifies the service, by the stage of `mesosctl bootstrap` that sets it up
         inventory: inventory.yaml     # mesosctl's inventory file, if there is one
       run_once: true
 
-The result is a list of *turns*: groups of hosts that restart at the same time. The action follows the same rules as
-`mesosctl bootstrap` (see `mesosctl.engine.rolling`), so a quorum is kept and the leader restarts last.
+The result is a list of *turns*. A turn is a group of hosts that apply their changes and restart at the same time. The
+action follows the same rules as `mesosctl bootstrap` (see `mesosctl.engine.rolling`): the service must keep its quorum,
+and the leader restarts last.
 
-The input is the state of the service on each host. For the hosts of the play, an earlier task has stored that state, by
-running the action `mesosctl_chapters` with `look: true`. A quorum may also have members outside the play, and this
-action queries those members itself.
+The input is the state of each *member*, meaning each host that runs the service. An earlier task has stored the states
+of the play's hosts, by running the action `mesosctl_chapters` with `look: true`. A quorum may also have members outside
+the play. `mesosctl_turns` queries those members itself.
 """
 
 from __future__ import annotations
@@ -35,8 +36,8 @@ HostState = Mapping[str, Any]
 
 - `host`: the host's name in Ansible.
 - `pending`: whether the host has changes to apply.
-- `member`: the fields of a `rolling.RollingMember`. Its `mode` is, for example, `leader` or `follower`, and is empty
-  if the service is not serving.
+- `member`: a `rolling.RollingMember` as a dict. The field `mode` is a word such as `leader` or `follower`, or is empty
+  if the service is not serving. The field `restarts` tells whether the service must restart.
 """
 Turn = dict[str, Any]
 """One turn. The key `hosts` lists its hosts, and `wait` tells whether to wait until their service is ready."""
@@ -46,9 +47,7 @@ class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
-        """Collect the stored states of the play's hosts, and return the order of restarts in the result's key
-        `turns`.
-        """
+        """Collect the stored states of the play's hosts, and return the order of restarts under the key `turns`."""
         result: dict[str, Any] = super().run(tmp, task_vars)
         task_vars = task_vars or {}
         _, arguments = self.validate_argument_spec(
@@ -60,8 +59,8 @@ class ActionModule(internals.ConnectionlessAction):
         stage = tasks.get_stage(arguments["stage"])
 
         with as_task_failure():
-            # If the earlier task was a handler, it ran only on the hosts that were notified. The other hosts have no
-            # stored state.
+            # The task that stores the states may be an Ansible handler, which runs only on the hosts that were
+            # notified. So some hosts may have no stored state.
             stored_states = (open_run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
             states = [state for state in stored_states if state]
 
@@ -79,12 +78,13 @@ class ActionModule(internals.ConnectionlessAction):
 def _query_other_members(
     playbook: Playbook, stage: tasks.Stage, states: Sequence[HostState]
 ) -> tuple[list[str], list[HostState]]:
-    """Find all hosts that run a stage's service, and query the hosts that are missing from `states`.
+    """Find all members of a stage's service, and query the members that are missing from `states`.
 
-    Return Ansible's names of all hosts of the service, and the states of the queried hosts. A host that does not answer
-    gets no state. Both lists are empty if the service neither has a quorum nor elects a leader.
+    Return two lists: the Ansible names of all members, and the states of the queried members. A member that does not
+    answer gets no state. Both lists are empty if the service neither has a quorum nor elects a leader.
     """
-    # `quorum_role` is set if the service has a quorum, and `rolling_role` if it only elects a leader.
+    # Find the cluster role, such as master, whose hosts run the service. A stage stores that role in `quorum_role` if
+    # the service has a quorum, and in `rolling_role` if the service only elects a leader.
     role = stage.quorum_role or stage.rolling_role
     if role is None:
         return [], []
@@ -98,7 +98,10 @@ def _query_other_members(
     queried_states: list[HostState] = []
 
     def look_at(host: Host) -> None:
-        # `run` holds the connections that are opened below.
+        """Add a host's state to `queried_states`. The state comes from a dry run of the stage's services on the
+        host.
+        """
+        # `run` is opened by the `with` statement below. It holds the connections to the hosts, and their facts.
         services = [
             item for item in tasks.resources_of(stage, cluster, host, run.facts[host.name]) if isinstance(item, Service)
         ]
@@ -125,9 +128,9 @@ def plan_turns(
 ) -> list[Turn]:
     """Return the turns for the hosts in `states` that have changes to apply.
 
-    `stage` is the name of a stage of `bootstrap`. `service_hosts` lists all hosts of the service. `other_states` has
-    the states of the service's hosts outside the play. In check mode (`check`) nothing is really restarted, so all
-    hosts get the same turn.
+    `stage` is the name of a stage of `bootstrap`. `service_hosts` lists all members of the service. `other_states` has
+    the states of the members outside the play. `check` is true in Ansible's check mode. Nothing is really restarted in
+    that mode, so all hosts get the same turn.
 
     Raises RefusedError if a restart would do harm now.
     """
@@ -144,12 +147,13 @@ def plan_turns(
         all_members = not_serving | _parse_members([*other_states, *states])
         return _plan_rolling_restart(members, all_members, quorum=stage_definition.quorum_role is not None)
 
-    # The service has no leader, so its hosts can restart in batches, unless a host has an `obstacle`. That is a reason
-    # why a restart would do harm.
+    # The service has no leader, so its hosts can restart in batches. But refuse if any host reports an `obstacle`,
+    # which is a reason why a restart would do harm.
     for name, member in members.items():
         if member.obstacle:
             raise _make_refusal(name, rolling.make_unsafe_restart_failure(member.obstacle))
-    # `ends_tasks` means that the restart stops the host's Mesos tasks. Only Docker's restart does that.
+    # `ends_tasks` means that the restart stops the host's Mesos tasks, which only happens when Docker restarts. Between
+    # two such hosts, one must wait until the apps have recovered, and a playbook cannot do that.
     if sum(member.ends_tasks for member in members.values()) > 1:
         raise RefusedError(
             "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
@@ -164,9 +168,9 @@ def _plan_rolling_restart(
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
 
-    `in_play` has the hosts that need a turn, and `all_members` has all hosts of the service. The first turn is for the
-    hosts that cannot disturb the service, because they are not serving or need no restart. The other hosts follow one
-    by one, with the leader last. If the quorum is already lost, all hosts are in the first turn.
+    `in_play` has the members that need a turn, and `all_members` has all members of the service. The first turn is for
+    the members that cannot disturb the service, because they are not serving or need no restart. The other members
+    follow one by one, with the leader last. If the quorum is already lost, all members are in the first turn.
 
     Raises RefusedError if a restart would break the quorum.
     """
@@ -174,7 +178,7 @@ def _plan_rolling_restart(
     harmless, one_by_one = rolling.plan_restart_order(all_members, quorum_size)
     first_hosts = [name for name in harmless if name in in_play]
 
-    # Plan the later turns as if the hosts of the first turn were already serving.
+    # The hosts of the first turn will be serving by the time of the later turns, so count them as followers.
     all_members = all_members | {name: rolling.RollingMember("follower", restarts=False) for name in first_hosts}
 
     turns: list[Turn] = []

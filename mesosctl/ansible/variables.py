@@ -4,12 +4,13 @@
       proxy: {http: "http://proxy:3128", password: "{{ vault_proxy_password }}"}
     mesosctl_host: {zookeeper_id: 1}     # any key of one host, except its address and roles
 
-A host gets its roles from Ansible's groups. For example, a host in the group `zookeeper` runs ZooKeeper. Users can
-choose other group names with the variable `mesosctl_groups`.
+A host gets its roles in the cluster from Ansible's groups. For example, a host in the group `zookeeper` runs ZooKeeper.
+Users can choose other group names with the variable `mesosctl_groups`.
 
-The variables are assembled into a *document*, the content that an inventory file would have. The document is dumped as
-YAML and read by mesosctl's ordinary inventory loader. The loader reports a problem by line and column, and this module
-translates that position back into the Ansible variable that the user must correct.
+This module assembles the variables into a *document*: a dict with the content that an inventory file would have. The
+document is dumped as YAML, and read by mesosctl's ordinary inventory loader. The loader reports each problem by line
+and column of that YAML text, which the user never sees. So this module translates the position back into the Ansible
+variable that the user must correct.
 """
 
 from __future__ import annotations
@@ -44,13 +45,19 @@ GROUPS = "mesosctl_groups"
 DEFAULT_CLUSTER_NAME = "mesos"
 """The cluster's name if `mesosctl_cluster` does not set one."""
 _COMPONENTS_WITH_GROUP = tuple(component for component in COMPONENTS if component.role in LISTED_ROLES)
-"""The parts of the stack, such as ZooKeeper, whose hosts are listed in an Ansible group. Each has a `role`."""
+"""The parts of the stack, such as ZooKeeper, whose hosts are listed in an Ansible group.
+
+Each component has the standard name of its Ansible `group`, and the cluster `role` that the group's hosts get.
+"""
 _HOST_LIST_KEYS = ("hosts", *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)))
 """The keys with which an inventory file lists hosts. `mesosctl_cluster` must not have them."""
 
 Variables = Mapping[str, Any]
 KeyPositions = list[tuple[nodes.Mark, KeyPath]]
-"""The position in a YAML text of each key and value, with its path, in the order of the text."""
+"""The position and the path of each key and value in a YAML text, in the order of the text.
+
+A position is a line and a column. A path is a tuple of nested keys, such as `("proxy", "password")`.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +70,7 @@ class Declaration:
 
 @dataclass(frozen=True, slots=True)
 class ExportedInventory:
-    """The text of an exported inventory, and warnings about the hosts that mesosctl will be unable to log in to."""
+    """The text of an exported inventory, and warnings about hosts where mesosctl's login will fail."""
 
     text: str
     warnings: tuple[str, ...]
@@ -83,8 +90,8 @@ def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict
     `groups` is Ansible's variable `groups`. `renamed` is the value of `mesosctl_groups`, which maps standard group
     names to the user's names.
 
-    Raises InventoryError for an unknown group name. Ignoring a mistyped name would take the role away from all hosts of
-    that group.
+    Raises InventoryError for an unknown group name. If a mistyped name were ignored, the group would seem empty, and
+    all of its real hosts would lose their role.
     """
     if not isinstance(renamed, Mapping):
         raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
@@ -111,10 +118,13 @@ def read_declaration(
 ) -> Declaration:
     """Read and validate the cluster that Ansible's groups and variables declare.
 
-    `settings` is the value of `mesosctl_cluster`. `groups` and `variables` are Ansible's `groups` and `hostvars`. If
-    `host` is in none of the groups, it is added to the cluster without a role. Relative paths start at `folder`.
-    `configured` has the SSH options from Ansible's configuration and command line, which apply unless a variable
-    overrides them.
+    - `settings` is the value of `mesosctl_cluster`.
+    - `groups` has the hosts of each group, as `cluster_groups` returns them.
+    - `variables` is Ansible's `hostvars`.
+    - `host` is the Ansible name of a host that the cluster must include. If that host is in none of the groups, it is
+      added without a role.
+    - `folder` is where relative paths start.
+    - `configured` has the SSH options from Ansible's configuration and command line. Variables override these options.
 
     Raises an InventoryError that lists all problems.
     """
@@ -126,7 +136,8 @@ def read_declaration(
     if loaded.cluster is None:
         raise _make_inventory_error(loaded, positions)
 
-    # Do not warn about secrets in plain text. They come from Ansible Vault, and are decrypted only in this document.
+    # Drop the loader's warnings about secrets in plain text. Such secrets normally come from Ansible Vault, and are in
+    # plain text only in this temporary document.
     warnings = tuple(
         _describe_problem(warning, positions) for warning in loaded.warnings if warning.message != PLAIN_TEXT_WARNING
     )
@@ -147,8 +158,8 @@ def export_inventory(
     The other arguments are the same as for `read_declaration`. Each secret becomes a reference to an environment
     variable. For example, `proxy.password` refers to `MESOSCTL_PROXY_PASSWORD`.
 
-    Raises InventoryError if the settings are invalid, because the loader cannot identify the secrets in invalid
-    settings.
+    Raises InventoryError if the settings are invalid. The loader cannot identify the secrets in invalid settings, so an
+    export might reveal them.
     """
     document = build_document(settings, groups, variables, configured)
     loaded, positions = _load_document(document, folder, {}, require_secrets=False)
@@ -191,10 +202,11 @@ def build_document(
     variables: Mapping[str, Variables],
     configured: Mapping[str, str],
 ) -> dict[str, Any]:
-    """Assemble the content of an inventory from `mesosctl_cluster`, Ansible's groups and the hosts' variables.
+    """Assemble the document from `mesosctl_cluster`, Ansible's groups and the hosts' variables.
 
-    Raises InventoryError if the variables have the wrong shape, if they list hosts or roles themselves, or if two hosts
-    have the same name. The values are validated later, when the document is read.
+    Raises InventoryError if a variable has the wrong type, or if two hosts have the same name. It is also an error for
+    the variables to list hosts or roles, since these come from the groups. The values are validated later, when the
+    document is loaded.
     """
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
@@ -233,10 +245,11 @@ def _dump_yaml(document: dict[str, Any]) -> str:
 def _load_document(
     document: dict[str, Any], folder: Path, without_role: Mapping[str, str], *, require_secrets: bool = True
 ) -> tuple[Loaded, KeyPositions]:
-    """Load a document as if it were an inventory file.
+    """Load a document as if it were an inventory file in `folder`.
 
-    Return the loader's result, and the position of each key in the YAML text. `without_role` lists extra hosts to add
-    without a role, and maps each name to an address.
+    Return the loader's result, and the position of each key in the YAML text. `without_role` maps the names of extra
+    hosts to their addresses. The loader adds these hosts without a role, and calls them `alone`. If `require_secrets`
+    is false, a secret may refer to a missing file or environment variable.
     """
     text = _dump_yaml(document)
     loaded = read_bytes(text.encode(), folder / SETTINGS, alone=without_role, require_secrets=require_secrets)
@@ -259,7 +272,7 @@ def _build_host_entry(
     host = {"address": host_address(name, variables), "roles": list(roles), **explicit}
 
     explicit_ssh = explicit.get("ssh") or {}
-    # Any other type is reported when the document is loaded.
+    # If `mesosctl_host.ssh` is not a mapping, leave it as it is. The loader will report the mistake.
     if isinstance(explicit_ssh, Mapping):
         login = Login(name, variables, configured)
         login_settings = login.get_route_settings(
@@ -280,7 +293,10 @@ def _describe_groups() -> str:
 
 
 def _to_plain_data(value: Any) -> Any:
-    """Return a value as plain JSON data, without Ansible's types for templates, origins and encrypted strings."""
+    """Return a value as plain JSON data.
+
+    Ansible wraps values in types of its own, for example to mark a string as a template or as encrypted.
+    """
     if isinstance(value, Mapping):
         return {str(_to_plain_data(key)): _to_plain_data(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
@@ -318,8 +334,9 @@ def _find_problem_path(problem: InventoryProblem, positions: KeyPositions) -> Ke
 def _describe_problem(problem: InventoryProblem, positions: KeyPositions) -> str:
     """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
     path = _find_problem_path(problem, positions)
-    # The loader points at a whole host, and not at one of its keys, in two cases. Either the host's name is wrong, or
-    # its ZooKeeper id is missing. A missing key has no position of its own.
+    # In two cases, the loader's position points at a whole host instead of one of its keys. Either the host's name is
+    # wrong, or the host lacks a ZooKeeper id, since a missing key has no position. Only the message tells the cases
+    # apart. For a missing id it reads "`h1` has no zookeeper_id, but other hosts have one".
     is_about_host = path[:1] == ("hosts",) and len(path) == 2
     lacks_id = is_about_host and "zookeeper_id, " in problem.message
     if lacks_id:
