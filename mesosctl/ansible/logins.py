@@ -87,12 +87,12 @@ class Login:
         user = (
             self.option("remote_user") or self._arguments.get("user") or cluster_ssh.get("user") or self._default_user()
         )
-        route = {"user": user, "port": int(port) if port.isdecimal() else port}
+        settings = {"user": user, "port": int(port) if port.isdecimal() else port}
         if self.destination != address:
-            route["address"] = self.destination
+            settings["address"] = self.destination
         if self.jump and "jump" not in cluster_ssh:
-            route["jump"] = self.jump
-        return route
+            settings["jump"] = self.jump
+        return settings
 
     def get_file_settings(self) -> dict[str, str]:
         """Return the `ssh` settings that refer to files on the operator's machine: `key` and `config`."""

@@ -134,33 +134,33 @@ def plan_turns(
 
     Raises RefusedError if a restart would do harm now.
     """
-    members = _parse_members([state for state in states if state.get("pending", True)])
-    if not members:
+    pending_members = _parse_members([state for state in states if state.get("pending", True)])
+    if not pending_members:
         return []
     if check:
-        return [{"hosts": list(members), "wait": True}]
+        return [{"hosts": list(pending_members), "wait": True}]
 
     stage_definition = tasks.get_stage(stage)
     if stage_definition.quorum_role or stage_definition.rolling_role:
         # A host whose state is unknown counts as not serving.
         not_serving = dict.fromkeys(service_hosts, rolling.RollingMember(mode="", restarts=False))
         all_members = not_serving | _parse_members([*other_states, *states])
-        return _plan_rolling_restart(members, all_members, quorum=stage_definition.quorum_role is not None)
+        return _plan_rolling_restart(pending_members, all_members, quorum=stage_definition.quorum_role is not None)
 
     # The service has no leader, so its hosts can restart in batches. But refuse if any host reports an `obstacle`,
     # which is a reason why a restart would do harm.
-    for name, member in members.items():
+    for name, member in pending_members.items():
         if member.obstacle:
             raise _make_refusal(name, rolling.make_unsafe_restart_failure(member.obstacle))
     # `ends_tasks` means that the restart stops the host's Mesos tasks, which only happens when Docker restarts. Between
     # two such hosts, one must wait until the apps have recovered, and a playbook cannot do that.
-    if sum(member.ends_tasks for member in members.values()) > 1:
+    if sum(member.ends_tasks for member in pending_members.values()) > 1:
         raise RefusedError(
             "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
             fix="run `mesosctl bootstrap`, or the playbook with --limit for one agent at a time",
         )
 
-    return [{"hosts": list(names), "wait": True} for names in rolling.plan_restart_groups(members)]
+    return [{"hosts": list(names), "wait": True} for names in rolling.plan_restart_groups(pending_members)]
 
 
 def _plan_rolling_restart(
