@@ -1,15 +1,16 @@
 """Decides the order in which hosts restart a service, so that the cluster stays available.
 
-`stage.py` first makes a dry run on all hosts, and then acts on the decisions of the pure functions here. Each host that
-runs the service is a "member".
+`stage.py` first makes a dry run on all hosts, to learn the state of the service. It passes the results to the pure
+functions here, and then carries out their decisions. Each host that runs the service is a "member". A member is
+"serving" if its service is up and has a place in the group, for example as leader or follower.
 
 ZooKeeper and the Mesos masters need a quorum. If fewer than a majority of the members are serving, the service is
 already down, so all members start together. Otherwise the members that are not serving start first. The serving members
 then restart one at a time, with the leader last. A member restarts only while enough other members are serving.
 
-Any other service restarts on one host first (the canary), and then on a tenth of the other hosts at a time. If the
-service does not come up on some host, the remaining hosts are not restarted. A bad configuration thus takes down as few
-hosts as possible.
+A service that runs on many hosts, such as the Mesos agent, restarts on one host first (the canary). The other hosts
+follow in up to ten batches. If the service does not come up on some host, the remaining hosts are not restarted. A bad
+configuration thus takes down as few hosts as possible.
 """
 
 from __future__ import annotations
@@ -43,8 +44,9 @@ class RollingMember:
 def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
     """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart.
 
-    A resource is a piece of desired state, such as a file. Its `notify` lists the services that must restart when the
-    resource changes. An `Obstacle` is a check, and the service must not restart while the check fails.
+    A resource is a piece of desired state, such as a file. A resource's `notify` lists the services that must restart
+    when the resource changes. An `Obstacle` is a special resource that only makes a check. The service must not restart
+    while that check fails.
     """
     return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
@@ -61,14 +63,14 @@ def read_member_state(dry_run: ResultReader) -> RollingMember:
         if isinstance(dry_run.resources[index], Obstacle) and result.status is Status.PENDING
     )
 
-    # `dry_run.members` has what each service has reported about itself, such as `leader`.
+    # `dry_run.members` has the state that each service on this host has reported, such as `leader`.
     mode = next((mode for mode in dry_run.members.values() if mode), "")
     ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
     return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
 
 
 def plan_restart_order(members: Mapping[str, RollingMember], quorum: int) -> tuple[list[str], list[str]]:
-    """Return two lists of hosts: those that are changed first, all together, and those that then restart one by one.
+    """Return two lists: the hosts to change first, all together, and the hosts to restart afterwards, one by one.
 
     The leader is last in the second list. `quorum` is how many members must be serving, or 0 if the service needs no
     quorum.
@@ -92,7 +94,7 @@ def split_at_canary(members: Mapping[str, RollingMember]) -> tuple[list[str], li
 
 
 def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
-    """Split the hosts that follow the canary into batches of a tenth of them."""
+    """Split the hosts that follow the canary into at most `BATCHES` batches."""
     size = max(1, -(-len(names) // BATCHES))  # rounded up
     return [names[start : start + size] for start in range(0, len(names), size)]
 
@@ -100,8 +102,8 @@ def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
 def plan_restart_groups(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
     """Return all hosts, divided into groups that are changed one after the other.
 
-    The canary's group comes first, and then the batches. The hosts whose restart stops Mesos tasks come last, each in a
-    group of its own.
+    The canary's group comes first, and then the batches. If a restart stops a host's Mesos tasks, that host comes at
+    the end, in a group of its own.
     """
     first, others = split_at_canary({name: member for name, member in members.items() if not member.ends_tasks})
     alone = [[name] for name, member in members.items() if member.ends_tasks]
@@ -137,10 +139,10 @@ def make_tasks_spared_failure(culprit: str) -> HostFailure:
 
 
 def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], total: int) -> HostFailure | None:
-    """Return a failure if restarting this member now would cost the quorum, and otherwise None.
+    """Return a failure if restarting `host` now would leave too few members for a quorum, and otherwise None.
 
-    `total` is the number of members that the service has. With fewer than three, every restart costs the quorum, so
-    waiting would not help and the restart is allowed.
+    `total` is the number of members that the service has. A service with fewer than three members loses its quorum at
+    every restart. Waiting would not help such a service, so the restart is allowed.
     """
     serving = sum(bool(member.mode) for name, member in members.items() if name != host)
     if total < 3 or serving >= majority(total):

@@ -1,8 +1,8 @@
-"""A run: a set of hosts, a connection to each, and the report of what was done on them.
+"""Defines a *run*: a set of hosts, a connection to each host, and the report of what was done on the hosts.
 
 `Run` only reads from the hosts, mainly their *facts* (OS, addresses, installed software). `ApplyingRun` can also
 apply *resources*, which are pieces of desired state such as a file or a service. Resources are applied in *stages*: all
-hosts finish one stage before the next begins.
+hosts finish one stage before the next stage begins.
 
 No helper is installed on the hosts. Each piece of work is one POSIX sh *program*, which mesosctl generates, sends over
 SSH, and runs as root. The program prints a line for each result.
@@ -12,12 +12,15 @@ SSH, and runs as root. The program prints a line for each result.
         run.on_hosts(stage, run.alive, work)     # `work` gets a host, and calls `run.apply`
     run.report
 
-Hosts work in parallel. A host that fails drops out of the run, and the others continue. One command makes several runs.
-Its first run, the *survey*, only gathers facts. Later runs reuse the survey's facts and connections (see `follow`).
+Hosts work in parallel. A host that fails drops out of the run, and the other hosts continue.
+
+One mesosctl command makes several runs. The first run is called the *survey*, and only gathers facts. Later runs reuse
+the survey's facts and connections (see `follow`).
 
 Ctrl-C cuts all connections, and cancels the work that has not begun. Nothing is rolled back, and a running program is
-not killed. The program finishes its current step, such as installing a package. When it notices that nobody reads its
-output, it releases the host's lock and exits. If a service still has to restart, a mark on the host tells the next run.
+not killed. The program finishes its current step, such as installing a package. When the program notices that nobody
+reads its output, it releases the host's lock and exits. A pending restart of a service is noted in a file on the host,
+so the next run will do that restart.
 """
 
 from __future__ import annotations
@@ -68,8 +71,8 @@ UNLOCK_TIMEOUT = 60.0
 AppWatch = Callable[["Run", Host, Callable[[], None]], HostFailure | None]
 """A function that supervises a restart which kills a host's Mesos tasks.
 
-Its third argument performs the restart. The function calls that argument, and then waits for the tasks' apps to
-recover. It returns a failure if the apps do not recover.
+The arguments are the run, the host, and a callback that performs the restart. The function calls the callback, and then
+waits until the Marathon apps of the killed tasks have recovered. It returns a failure if the apps do not recover.
 """
 
 
@@ -86,11 +89,11 @@ class Options:
 
 
 class Run:
-    """Gathers facts from hosts, and runs other read-only programs. Leaving its `with` statement closes the connections.
+    """Gathers facts from hosts, and runs other read-only programs. Use it in a `with` statement.
 
-    `action` is the run's name in the report. `listener` is told of the progress.
+    `action` is the run's name in the report. `listener` receives progress events, for example to display them.
 
-    `lock` keeps other operators away. If it is given, the first program on each host locks that host. With
+    `lock` keeps other operators away. If a lock is given, the first program on each host locks that host. With
     `release_locks`, the run unlocks the hosts when it ends.
     """
 
@@ -133,9 +136,12 @@ class Run:
         self.close()
 
     def close(self) -> None:
-        """Release the hosts' locks if this run was told to, and close the connections unless they are the survey's."""
+        """End the run: unlock the hosts if `release_locks` was given, and close the connections.
+
+        Connections that were borrowed from a survey stay open.
+        """
         try:
-            # Ctrl-C has cut this run's connections. In that case `operations/runner.py` unlocks the hosts over new
+            # After Ctrl-C, this run's connections have been cut. `operations/runner.py` then unlocks the hosts over new
             # connections.
             releases_locks = self._release_locks and not self.report.interrupted
             if self._lock and releases_locks:
@@ -159,9 +165,9 @@ class Run:
     def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, shown: bool = True) -> None:
         """Call `work` for each host in a thread, at most `options.parallel` at a time.
 
-        If `work` raises TransportError, the host is dropped from the run. Ctrl-C interrupts running work and cancels
-        the rest, and KeyboardInterrupt is raised once all threads have ended. If `shown` is false, the work is neither
-        displayed nor timed.
+        If `work` raises TransportError, the host is dropped from the run. Ctrl-C interrupts the running calls and
+        cancels the waiting calls. KeyboardInterrupt is then raised after all threads have ended. If `shown` is false,
+        the work is neither displayed nor timed.
         """
         if not hosts:
             return
@@ -205,10 +211,10 @@ class Run:
     # Facts
 
     def gather(self, *, deep: bool = False, prerequisites: bool = True, unlocked: Collection[str] = ()) -> None:
-        """Fill `facts` for every host that can be reached.
+        """Fill `self.facts` for every host that can be reached.
 
-        If the run has a lock, this also locks the hosts, except those whose names are in `unlocked`. If another run has
-        locked a host, RefusedError is raised before anything is changed.
+        If the run has a lock, this also locks the hosts. The hosts named in `unlocked` are left without a lock. If
+        another run has locked a host, RefusedError is raised before anything is changed.
 
         `deep` adds the costly facts that only diagnoses need, such as the results of network tests. If both `deep` and
         `prerequisites` are true, the facts also cover what an installation needs, such as free disk space.
@@ -246,15 +252,17 @@ class Run:
             raise make_locked_refusal(in_order, self._lock.on_host.control_machine)
 
     def _is_surveyed(self, host: Host) -> bool:
-        """Return whether the host need not be asked: the survey has its facts, and it is locked if this run needs a
-        lock.
+        """Return whether the survey's facts can be used for a host, so that the host need not be asked again.
+
+        Asking a host also locks it. So if this run needs a lock, a host that is not locked yet must be asked in any
+        case.
         """
         has_facts = self._survey is not None and host.name in self._survey.facts
         lacks_lock = self._lock is not None and host.name not in self._lock.held
         return has_facts and not lacks_lock
 
     def _take_facts_from(self, survey: Run) -> None:
-        """Report the survey's facts and failures as if this run had asked the hosts."""
+        """Copy the survey's facts and failures, and report them as if this run had asked the hosts."""
         hosts = [host for host in self.alive if self._is_surveyed(host) or host.name in survey.report.failures]
         if hosts:
             self._listener.stage_started(FACTS_STAGE, [host.name for host in hosts])
@@ -270,9 +278,10 @@ class Run:
             self._listener.host_finished(host.name, FACTS_STAGE, surveyed.failure)
 
     def gather_extra(self, extra: Extra, add_facts: Callable[[Cluster, Host, Facts, Execute], Facts]) -> None:
-        """Gather an optional group of facts, `extra`, on the hosts that lack it.
+        """Gather an optional group of facts, `extra`, on the hosts that lack that group.
 
-        `add_facts` asks one host, and returns that host's completed facts. The survey keeps them for later runs.
+        `add_facts` asks one host, and returns that host's facts with the group added. The new facts are also stored in
+        the survey, for later runs.
         """
 
         def add_to(host: Host) -> None:
@@ -300,10 +309,10 @@ class Run:
         return facts
 
     def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool = False) -> ResultReader:
-        """Return what the resources would change on a host, which need not belong to this run. The report is not
-        changed.
+        """Return what applying the resources would change on a host. Raises TransportError.
 
-        With `only_restarts`, the program only has to find out which services would restart. Raises TransportError.
+        The host need not belong to this run, and nothing is added to the report. With `only_restarts`, the program only
+        has to find out which services would restart.
         """
         mode = RESTARTS if only_restarts else PLAN
         program = HostProgram(host.name, resources, mode, mask=self.mask, step_timeout=self.options.step_timeout)
@@ -348,7 +357,9 @@ class Run:
         """
         self._survey = survey
         self._connections = survey._connections
-        self._started -= survey.report.seconds  # the operator has waited for the survey too
+        # The operator has waited for the survey too, so count the survey's time as part of this run.
+        # The operator has waited for the survey too, so count the survey's time as part of this run.
+        self._started -= survey.report.seconds
 
     def replace_cluster(self, cluster: Cluster) -> None:
         """Replace the run's cluster. The new cluster has the same hosts, completed with details from their facts."""
@@ -375,18 +386,22 @@ class Run:
     # The locks of the hosts
 
     def _locking(self, host: Host, *, writes: bool, unlock: bool = False) -> AbstractContextManager[Lock | None]:
-        """Return a context manager that yields the lock which one program has to take or renew, or None if it needs
-        none.
+        """Return a context manager to put around one program on a host. It yields the lock to pass to the program.
+
+        `writes` says whether the program needs the host's lock. The yielded value is None if `writes` is false, or if
+        the run has no lock. `unlock` says that the program releases the lock when it ends.
         """
         if not self._lock or not writes:
             return nullcontext()
 
-        # Connect first. If that fails, the host is not recorded as one that may need unlocking.
+        # Connect first. `track_program` records the host as possibly locked, which would be wrong for an unreachable
+        # host.
         self.connection(host)
         return self._lock.track_program(host, unlock=unlock)
 
     def _show_lock_wait(self, host: Host, holder: str) -> None:
         if self._lock:
+            # `turn` is a mutex. It keeps this warning from mixing with the output of other threads.
             with self._listener.turn:
                 self._lock.warn_of_waiting(host, holder)
 
@@ -414,8 +429,9 @@ class Run:
             lock.warn(f"{names} could not be reached, and may still be locked for other machines: mesosctl unlock")
 
     def _unlock(self, host: Host, lock: ClusterLock) -> None:
-        """Release one host's lock. If a program is still working on the host, say that the lock will be released
-        later.
+        """Release one host's lock.
+
+        If a program is still working on the host, that program will release the lock later, and the operator is warned.
         """
         execute = partial(self.connection(host).run, timeout=UNLOCK_TIMEOUT)
         answer = run_query([build_unlock_script(lock.on_host.run)], host.name, execute, PrintedValues)
@@ -429,8 +445,9 @@ class Run:
 class ApplyingRun(Run):
     """A run that can also apply resources to its hosts.
 
-    Commands do not construct an `ApplyingRun` directly. A command that changes hosts gets it from a `ClusterWriter`.
-    `ClusterReader`, the read-only counterpart, only uses this class internally for dry runs.
+    Commands do not construct an `ApplyingRun` directly. They get it from the class `ClusterWriter` in
+    operations/context.py, which is only available to code that may change hosts. Read-only code uses this class only
+    indirectly, for dry runs.
     """
 
     def __init__(
@@ -469,12 +486,12 @@ class ApplyingRun(Run):
         """Apply the resources of a stage to one host, and add their results to the report.
 
         `HostProgram` compiles the resources into one sh program, and reads the lines that the program prints. The
-        program renews the host's lock, compares each resource with what the host has, and changes only those that
-        differ. If `mode.write` is false, it only compares. It stops at the first resource that fails.
+        program renews the host's lock, compares each resource with what the host has, and changes only the resources
+        that differ. If `mode.write` is false, the program only compares. It stops at the first resource that fails.
 
-        For a file that differs, the program first marks the file's services for a restart, and saves the original file
-        for `mesosctl reset`. It then writes the new content under a temporary name and renames it, so nobody sees half
-        a file. A marked service restarts when the service's own resource is applied.
+        For a file that differs, the program first marks the services that use the file for a restart, and saves the
+        original file for `mesosctl reset`. It then writes the new content under a temporary name and renames that file,
+        so nobody sees half a file. A marked service restarts when the service's own resource is applied.
 
         If `unlock` and the run's `release_locks` are both true, the program releases the host's lock when it ends.
         Raises TransportError if the host fails.
@@ -516,17 +533,18 @@ class ApplyingRun(Run):
                 # After a failure or Ctrl-C, the resources that got no result are reported as skipped.
                 results.extend(program.reader.list_skipped())
 
-        # This program may have changed the limits or the environment of new logins. Log out, so that the next program
-        # logs in again and gets them.
+        # This program may have changed the ulimits or the environment that a new login gets. Log out, so that the next
+        # program logs in again and runs with the new settings.
         has_changed = any(result.status is Status.CHANGED for result in reader.results.values())
         if has_changed:
             self.connection(host).log_out()
         self.add_results(host, stage, (), reader.notes)
 
     def _track_services(self, host: Host, resource: Resource, result: Result, mode: Mode) -> None:
-        """Note what a result means for services: a restart that a dry run would cause, or a service that changed."""
+        """Update `_pending_restarts` and `service_changes` with the result of one resource."""
         if result.status is Status.PENDING:
-            # A dry run leaves no mark on the host, so its later stages have to be told what would restart.
+            # PENDING means that a dry run has found a difference. A dry run cannot mark services for a restart on the
+            # host, so remember the services here, for the later stages.
             earlier = self._pending_restarts.get(host.name, frozenset())
             self._pending_restarts[host.name] = earlier.union(resource.list_notified(revert=mode.revert))
 
@@ -548,9 +566,9 @@ class ApplyingRun(Run):
     ) -> tuple[ResultReader, TransportError | None]:
         """Compare the resources of several stages with a host, in one program that changes nothing (the "drift check").
 
-        Returns the reader with the results received so far, and the error if the program ended early. The time is
-        booked to `stage`, which is the first of the stages. `services_to_restart` names the services that earlier
-        stages of a dry run would restart.
+        Returns the reader with the results received so far, and the error if the program ended early. `stage` is the
+        first of the stages, and the report attributes all the time to that stage. `services_to_restart` names the
+        services that earlier stages of a dry run would restart.
         """
         self._listener.host_started(host.name, stage)
         started = time.monotonic()

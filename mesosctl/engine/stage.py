@@ -1,16 +1,17 @@
 """Applies one stage to the hosts of a run, in an order that keeps the cluster available.
 
 A stage is a group of resources (files, packages, services) that all hosts must have before the next stage begins. The
-run holds the connections to the hosts, and the report. A host that fails is dropped from the run, and the other hosts
-are "alive". There are three orders:
+run holds the connections to the hosts, and the report of results. A host that fails is dropped from the run, and the
+remaining hosts are called "alive". There are three orders:
 
 - By default, all hosts are changed at once.
-- With a canary, one host restarts its service first. The other hosts follow in batches, but only if the service has
-  come up on the canary.
-- The members of a replicated service, such as ZooKeeper's servers, restart one at a time.
+- One host, the canary, restarts its service first. The other hosts follow in batches, but only if the service has come
+  up on the canary.
+- The hosts of a replicated service, such as ZooKeeper, restart one at a time. These hosts are the service's "members".
 
-A "foreign" service, such as the Docker engine, is configured by mesosctl but does not belong to the cluster. In every
-stage, foreign services restart in batches, after all hosts have the stage's other resources.
+mesosctl also changes the settings of other software, such as the Docker engine, and must then restart that software.
+Such services are called "foreign". In every stage, the foreign services restart in batches, after all hosts have the
+stage's other resources.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from mesosctl.transport import TransportError
 
 @frozen(kw_only=True)
 class StageRun:
-    """One stage of a run, with the resources that it gives each host."""
+    """One stage of a run, with the resources to apply to each host."""
 
     run: ApplyingRun
     name: str
@@ -42,11 +43,11 @@ class StageRun:
     """Whether the run ends with this stage. If so, a host's lock is released as soon as the host has finished."""
 
     def apply(self, *, quorum_role: Role | None = None, rolling_role: Role | None = None, canary: bool = False) -> None:
-        """Apply the stage to all hosts of the run that have resources in it.
+        """Apply the stage to all hosts of the run that have resources in this stage.
 
-        If `quorum_role` or `rolling_role` is given, the hosts with that role restart one at a time. With `quorum_role`,
-        a host also restarts only while the other hosts form a majority. With `canary`, one host restarts before the
-        others.
+        If `quorum_role` or `rolling_role` is given, the hosts with that role restart one at a time. `quorum_role` adds
+        a condition: a host restarts only while a majority of the members is serving without that host. With `canary`,
+        one host restarts before the others.
         """
         # Split the stage in two if it has foreign services, so that those services restart last.
         foreign_part = self._select_resources(foreign=True)
@@ -70,7 +71,8 @@ class StageRun:
 
     def _restart_foreign_services(self) -> None:
         """Restart the foreign services in batches. In a dry run, check all hosts at once."""
-        # The services restart even when the stage is undone, because removing a setting needs a restart too.
+        # Undoing a stage removes our settings from a foreign service, and the service must restart to notice that. So
+        # the restarts themselves are applied normally, with `revert` off.
         restarts = replace(self, mode=replace(self.mode, revert=False))
         if self.mode.write:
             restarts._apply_in_batches(self._list_hosts())
@@ -87,8 +89,8 @@ class StageRun:
             with login_proof.guard_ssh_login(self.run, host, self.name, guarded_resources):
                 self.run.apply(host, self.name, resources, self.mode, unlock=self.is_last)
 
-        # If libraries may be upgraded, one host of each kind (same OS, same upgrades) goes in a first wave. The similar
-        # hosts follow in a second wave.
+        # A library upgrade could break sshd. So if libraries may be upgraded, one host of each kind (same OS, same
+        # upgrades) goes in a first wave. The similar hosts follow in a second wave.
         waves = login_proof.split_into_waves(self.run, hosts, self.resources) if self.mode.write else [hosts]
         for wave in waves:
             self.run.on_hosts(self.name, wave, apply_to)
@@ -127,8 +129,8 @@ class StageRun:
     def _apply_and_await_apps(self, host: Host) -> None:
         """Apply a restart that stops the host's Mesos tasks, and wait until the tasks' apps have recovered.
 
-        The host fails if the apps do not recover. The function `run.watch_apps` calls the restart and does the waiting.
-        It is None if there are no apps to wait for.
+        The host fails if the apps do not recover. `run.watch_apps` is a function that calls our restart callback, and
+        then does the waiting. `run.watch_apps` is None if there are no apps to wait for.
         """
         if not self.run.watch_apps:
             self._apply_at_once([host])
@@ -147,8 +149,9 @@ class StageRun:
         together = [name for name in together if name in hosts_by_name]
         self._apply_at_once([hosts_by_name[name] for name in together])
 
-        # Each of those members is now serving, unless its host has failed. An empty `mode` means "not serving". The
-        # quorum check ignores whether a member leads or follows, so "follower" will do for all the others.
+        # Update the states for the quorum check below. Each member in `together` is now serving, unless its host has
+        # failed. The check only tests whether `mode` is empty, which means "not serving". So every serving member can
+        # be recorded as "follower", even if it leads.
         for name in together:
             members[name] = replace(members[name], mode="follower" if self.run.is_alive(name) else "")
         failed_host = self._find_failed_restart(together, members)
@@ -167,10 +170,10 @@ class StageRun:
                 failed_host = failed_host or name
 
     def _fetch_service_states(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
-        """Return the state of each host's service and whether it would restart, by host name and in the order of
-        `hosts`.
+        """Return the state of each host's service, including whether the service would restart.
 
-        The states come from a dry run, whose results are not reported.
+        The result is keyed by host name, in the order of `hosts`. The states come from a dry run, whose results are not
+        added to the report.
         """
         members: dict[str, rolling.RollingMember] = {}
 
@@ -216,7 +219,10 @@ class StageRun:
         return [host for host in self.run.alive if self.resources.get(host.name)]
 
     def _select_resources(self, *, foreign: bool) -> StageRun:
-        """Return a copy of the stage with only the restarts of foreign services, or with everything except those."""
+        """Return a copy of the stage with a part of its resources.
+
+        With `foreign`, the copy has only the restarts of foreign services. Otherwise it has all the other resources.
+        """
         selected: dict[str, list[Resource]] = {}
         for name, resources in self.resources.items():
             if matching := [resource for resource in resources if concerns_foreign_service(resource) is foreign]:

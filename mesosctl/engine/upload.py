@@ -1,8 +1,10 @@
 """Uploads the files that a host's resources need, before the shell program that applies those resources runs.
 
-A resource is a piece of desired state on a host, and two kinds need uploads. An `Archive` is one tarball to unpack. A
-`Delivery` is a set of files, together with a command that uses them. The facts that were gathered from the host tell
-which files it already has, and those files are not sent again.
+A resource is a piece of desired state on a host. Two kinds of resource need uploads. An `Archive` is one tarball to
+unpack. A `Delivery` is a set of files, together with a command that uses the files.
+
+A file is not sent again if the host already has it. mesosctl learns that from the host's `Facts`, the data that were
+gathered from the host at the start of the command.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Defines `Facts`: what a host reports about itself before mesosctl plans any change to it.
+"""Defines `Facts`: what a host reports about itself before mesosctl plans any change to the host.
 
-`mesosctl.engine.gather` runs the shell scripts of this package on each host, and the Python modules next to them parse
-the output. The code in `mesosctl.tasks` decides from the result what a host must have installed, and never queries a
-host itself.
+`mesosctl.engine.gather` runs the shell scripts of this package on each host, and the package's Python modules parse the
+output. The code in `mesosctl.tasks` then decides from the facts what a host must have installed. That code never
+queries a host itself.
 """
 
 from __future__ import annotations
@@ -33,13 +33,11 @@ class PackageFacts:
     removed: tuple[str, ...] = ()
     """Installed packages that would be removed."""
     removed_for: tuple[str, ...] = ()
-    """The packages to be installed that cause those removals, because they conflict with or replace an installed
-    one.
-    """
+    """The new packages that cause those removals, by conflicting with or replacing an installed package."""
     upgraded: tuple[str, ...] = ()
     """Installed packages that would get a newer version."""
     unforeseen: tuple[str, ...] = ()
-    """Packages whose effect is unknown, because they are not in the host's package lists."""
+    """New packages whose effect cannot be predicted, because the package manager's index does not list them."""
 
 
 @frozen()
@@ -95,23 +93,27 @@ class Facts:
     sudo_logs_input: bool = False
     """Whether sudo logs the standard input of the commands that it runs for the SSH user."""
     clock: float = 0.0
-    """The least number of seconds by which the host's clock is ahead of the machine that runs mesosctl."""
+    """How far the host's clock is ahead of the machine that runs mesosctl, in seconds. This is a lower bound."""
     clock_uncertainty: float = 0.0
-    """By how many more seconds than `clock` the host's clock may be ahead. This is how long the host took to answer."""
+    """The true clock difference is at most `clock + clock_uncertainty`. This is how long the host took to answer."""
     load_per_cpu: float = 0.0
     """The load average of the last minute, divided by the number of processors. Only `mesosctl check` gathers it."""
     time_synchronised: bool | None = None
     """None if unknown."""
     pythons: tuple[tuple[str, str], ...] = ()
-    """The real path and the version of each Python 3 on PATH. The one named exactly `python3` comes first."""
+    """The real path and the version of each Python 3 on PATH. The command `python3` comes first."""
     offered_python: str = ""
-    """The Python package to install from an offline bundle, if the operating system has several to choose from."""
+    """The Python package to install, if the operating system has several to choose from.
+
+    This is only used for installations from an offline bundle, which is an archive of packages for hosts without
+    internet access.
+    """
     missing_programs: frozenset[str] = frozenset()
     """The helper programs that mesosctl needs (`tasks.packages.tools.PROGRAMS`) and that are not installed."""
     needrestart: bool = False
     """Whether needrestart is installed, which restarts services after their libraries were upgraded."""
     hardening: frozenset[str] = frozenset()
-    """`fips` and `fapolicyd`, if they are on."""
+    """The hardening features that are turned on. The possible names are `fips` and `fapolicyd`."""
     libc: str = ""
     """`glibc 2.36`, `musl`, or "" if unknown."""
     java: str = ""
@@ -144,29 +146,36 @@ class Facts:
     unoffered_packages: tuple[str, ...] = ()
     """The needed packages that none of the host's repositories has.
 
-    Each is a package from EPEL, or a pattern for the modules of the host's kernel.
+    Each entry is the name of a package from EPEL, or a name pattern for the package with the running kernel's modules.
     """
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
     certificates: tuple[Expiry, ...] = ()
     """The expiry times of the certificates that mesosctl has installed on the host."""
     replaced_python: str = ""
-    """The Python interpreter for which mesosctl's own Mesos was installed, if that interpreter no longer works."""
+    """The path of a Python interpreter that no longer works, although mesosctl's Mesos was installed for it.
+
+    mesosctl's implementation of Mesos is written in Python. The value is normally "".
+    """
     cloud_init_hosts: bool = False
     """Whether cloud-init rewrites /etc/hosts at every boot."""
     container: bool = False
     """Whether the host is a container, and so uses the clock of the machine that it runs on."""
     lock: str = ""
-    """The host's lock, if a run of mesosctl holds it or has left it behind.
+    """The content of the host's lock, which keeps two mesosctl commands from changing the host at once.
 
-    The format is `RUN MACHINE EXPIRY PID OWNER` (see resources/lock.sh).
+    The value is "" if the host is not locked. A killed command may have left its lock behind. The format is `RUN
+    MACHINE EXPIRY PID OWNER` (see resources/lock.sh).
     """
     docker_unit_files: tuple[str, ...] = ()
-    """The environment files of docker.service that set a proxy. Only /etc/sysconfig/docker is ever listed."""
+    """The environment files of docker.service that set a proxy. Only /etc/sysconfig/docker is looked for."""
     files: Mapping[str, str] = field(default_factory=dict)
     """By path, the content of the files into which mesosctl merges its settings, such as Maven's settings.xml."""
     installed_packages: frozenset[str] = frozenset()
-    """Names of OS packages that are known to be installed. Empty until mesosctl has enabled a service on the host."""
+    """Names of OS packages that are known to be installed.
+
+    The packages are only listed on hosts where mesosctl has already enabled a service. On other hosts the set is empty.
+    """
     uploads: frozenset[str] = frozenset()
     """The SHA-256 of each archive that mesosctl has already uploaded to the host."""
     releases: frozenset[tuple[str, str]] = frozenset()
@@ -176,7 +185,7 @@ class Facts:
     can_roll_back: bool = False
     """Whether the host still has the version from before an upgrade."""
     enabled: frozenset[str] = frozenset()
-    """The services that mesosctl has enabled, whatever the host's roles are now."""
+    """The services that mesosctl has enabled, including services that the inventory no longer assigns to the host."""
     started: frozenset[str] = frozenset()
     """The services that mesosctl has started, even if they were stopped since."""
     running: frozenset[str] = frozenset()
@@ -191,6 +200,7 @@ class Facts:
     firewall: FirewallFacts = field(default_factory=FirewallFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
+    """Which files and ports on the host belong to mesosctl."""
     occupants: tuple[Occupant, ...] = ()
     """The files, directories and listening processes of other programs that would obstruct an installation."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)

@@ -45,7 +45,7 @@ class DockerFacts:
     running: bool = False
     """Whether the daemon's process exists."""
     restarting: bool = False
-    """Whether an earlier run of mesosctl began to restart the daemon, and did not get to confirm that it came up."""
+    """Whether an earlier run of mesosctl began to restart the daemon, and ended before the daemon was seen to be up."""
     version: str = ""
     """Version of the running daemon, "" if it does not respond."""
     live_restore: bool | None = None
@@ -56,20 +56,19 @@ class DockerFacts:
     has_own_live_restore: bool = False
     """Whether mesosctl has turned on live-restore in daemon.json permanently.
 
-    This is False if mesosctl has only turned it on for the duration of one restart.
+    mesosctl may also turn on live-restore for the duration of one restart. That does not count here.
     """
     swarm: bool = False
     """Whether the daemon is a member of a swarm, which rules out live-restore."""
     config: str = "/etc/docker/daemon.json"
     """The daemon's configuration file, which need not exist."""
     settings: str | None = None
-    """The content of the `config` file, or None if the file does not exist.
+    """The content of the `config` file, or None if the file does not exist or was not read.
 
-    The file is only read if mesosctl may have to edit it. So the value is also None if live-restore is already on and
-    mesosctl manages no registry mirrors.
+    The file is only read if mesosctl may have to edit it, to turn on live-restore or to change the registry mirrors.
     """
     own_mirrors: tuple[str, ...] | None = None
-    """The registry mirrors that mesosctl has added to the `config` file; None if it has no record of any."""
+    """The registry mirrors that mesosctl has added to the `config` file, or None if the host has no such record."""
     has_mirror_flag: bool = False
     """Whether the daemon has `--registry-mirror` on its command line."""
     containers: tuple[str, ...] = ()
@@ -78,9 +77,12 @@ class DockerFacts:
     Each container is listed by the id of its Mesos task, or else by its name.
     """
     sources: tuple[AptSource, ...] = ()
-    """The apt sources that point to Docker's repository, except the one that mesosctl has written."""
+    """The apt sources that point to Docker's repository. The source that mesosctl has written is left out."""
     uses_centos_8_folder: bool = False
-    """Whether the host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository."""
+    """Whether the host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository.
+
+    An engine from that folder must stay with it. Another folder would make `dnf upgrade` install a much newer version.
+    """
     separate_client: bool = False
     """Whether the distribution ships the client in the package docker-cli, and not in docker.io.
 
@@ -98,7 +100,11 @@ class DockerFacts:
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Return the shell variables that `facts/docker.sh` reads."""
+    """Return the shell variables that `facts/docker.sh` reads.
+
+    `docker_repository` is the URL, without its scheme, that the script searches apt's sources for. `docker_mirrors` is
+    "1" if the host should have registry mirrors. Both are empty unless the host is an agent.
+    """
     repository = cluster.docker.repository.partition("://")[2].rstrip("/")
     return {
         "docker_repository": f"{repository}/linux/" if host.has(Role.AGENT) else "",
@@ -107,7 +113,11 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> DockerFacts:
-    """Parse the output of `facts/docker.sh`."""
+    """Parse the output of `facts/docker.sh`, which consists of `KEY VALUE` lines.
+
+    `answer.first(key)` returns the first value for a key, or "". `all` returns all the values, and `pairs` splits each
+    value at its first space.
+    """
     package, _, package_version = answer.first("docker_package").partition(" ")
     # The padding leaves these values empty if the daemon did not respond.
     live_restore, swarm, version = [*answer.first("docker_info").split(), "", "", ""][:3]

@@ -14,14 +14,19 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.support.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
-"""The "stores" in which rules are kept. firewalld has a runtime and a permanent configuration, and ufw has just one."""
+"""The "stores" in which rules are kept. firewalld has a runtime and a permanent configuration, and ufw has one
+store.
+"""
 ANY_IPV4, ANY_IPV6 = "0.0.0.0/0", "::/0"
 
 _RICH_RULE = re.compile(r'rule family="ipv[46]" source address="([^"]+)" port port="([\d-]+)" protocol="tcp" accept')
+"""Matches a firewalld "rich rule" that admits one source address to a TCP port or range. It captures both."""
 
 
 class FirewallRule(NamedTuple):
-    """A firewall rule for incoming TCP connections. It admits them, unless it is listed in `FirewallFacts.denied`.
+    """A firewall rule for incoming TCP connections.
+
+    A rule admits the connections, unless the rule is listed in `FirewallFacts.denied`.
 
     mesosctl records the rules that it has added in a file on the host. Each line of that file has the fields of this
     class, separated by spaces.
@@ -64,8 +69,8 @@ class FirewallFacts:
     denied: frozenset[FirewallRule] = frozenset()
     """The rules in `present` that make ufw deny or reject connections, instead of admitting them.
 
-    ufw keeps only one rule for the same ports and source. If mesosctl added an allowing rule, the operator's denial
-    would be lost.
+    mesosctl must know these rules because ufw keeps only one rule for the same ports and source. Adding an allowing
+    rule would silently replace the operator's denial.
     """
     zones: tuple[Zone, ...] = ()
     """Empty unless firewalld runs."""
@@ -114,8 +119,8 @@ def read(answer: PrintedValues) -> FirewallFacts:
 def _parse_firewalld_zones(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
     """Return the zones of the running firewalld, and the rules in both of its configurations.
 
-    `lines` is the output of `firewall-cmd --list-all-zones` for the runtime configuration, followed by the line
-    `%permanent` and the same output for the permanent one.
+    `lines` is the output of `firewall-cmd --list-all-zones` for the runtime configuration. Then comes the line
+    `%permanent`, and the same command's output for the permanent configuration.
     """
     settings: dict[str, dict[str, tuple[str, ...]]] = {}
     rules: list[FirewallRule] = []
@@ -151,6 +156,7 @@ def _parse_ufw_rules(lines: list[str]) -> Iterator[tuple[FirewallRule, str]]:
     The lines have the form `ACTION PROTOCOL PORT DESTINATION SOURCE_PORT SOURCE DIRECTION`.
     """
     for line in lines:
+        # Accept only rules for any destination address and any source port. A `route:` rule is for forwarded traffic.
         match line.partition(" comment=")[0].split():
             case [action, "tcp", ports, "0.0.0.0/0" | "::/0", "any", source, "in"] if not action.startswith("route:"):
                 yield FirewallRule(UFW, "-", ports.replace(":", "-"), source), action

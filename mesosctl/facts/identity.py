@@ -16,10 +16,10 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ClusterRecord:
-    """What mesosctl has stored on every host about the host's cluster.
+    """A summary of the host's cluster, which mesosctl stores on every host.
 
-    This is an excerpt of the full cluster record, a file that lists all hosts. Only the hosts that run ZooKeeper, a
-    master or Marathon keep the full record.
+    Despite the class's name, this is only an excerpt of the full cluster record. The full record is a file that lists
+    all hosts. Only the hosts that run ZooKeeper, a master or Marathon keep that file.
     """
 
     id: str = ""
@@ -30,12 +30,17 @@ class ClusterRecord:
     addresses: tuple[str, ...]
     """Every address that the host itself has had in this cluster."""
     zookeeper: ZooKeeperIds = ZooKeeperIds()
-    """The ids of the current and the retired ZooKeeper servers. Only hosts with the full record store them."""
+    """The ids of the current and the removed ZooKeeper servers. The ids are only stored on hosts with the full
+    record.
+    """
     edition: int = 1
-    """The version number of the default values that the cluster uses for settings which the inventory leaves out.
+    """Which set of default values the cluster uses, for the settings that the inventory leaves out.
 
-    The full record has this number too. It is repeated here for two reasons: an Ansible role on an agent cannot read
-    the full record, and an older mesosctl may rewrite the full record without the number.
+    The sets are numbered, so that a cluster can keep its defaults when a new version of mesosctl changes them.
+
+    The full record has this number too. The number is repeated here for two reasons. mesosctl's Ansible roles cannot
+    read the full record when they run on an agent. And an older mesosctl may rewrite the full record without the
+    number.
     """
 
 
@@ -46,11 +51,14 @@ class IdentityFacts:
     record: ClusterRecord | None = None
     """None on a new host, and on a host that was set up by a version of mesosctl that stored no such record."""
     followed: tuple[str, ...] = ()
-    """The addresses at which the host's agent and Marathon look for the leading master."""
+    """The addresses at which the host's agent and Marathon look for the leading master.
+
+    These are the addresses of the ZooKeeper servers, or of the masters themselves.
+    """
     agents: tuple[str, ...] = ()
     """On a master, the addresses of all agents."""
     authorities: tuple[Authority, ...] = ()
-    """The certificate authorities that mesosctl has made and the host trusts. The current authority comes first."""
+    """The certificate authorities of mesosctl that the host trusts. The current authority comes first."""
 
 
 def read(answer: PrintedValues) -> IdentityFacts:

@@ -1,9 +1,10 @@
 """Facts about the Mesos master, Mesos agent and Marathon on a host: their current configuration and data.
 
 Safety checks compare these facts with the inventory, to refuse changes that would lose tasks or data. The script
-`facts/mesos.sh` collects the facts. `variables` supplies the script's input, and `read` parses its output. The script
-finds the configuration through the services' start scripts. It cannot rely on the installation prefix in the inventory,
-which may have been changed since the installation.
+`facts/mesos.sh` collects the facts. `variables` supplies the script's input, and `read` parses the script's output.
+
+The script locates each service's configuration by reading the service's start script. The installation prefix in the
+inventory would not be reliable, because the operator may have changed the prefix since the installation.
 
 A "runtime" is an implementation of Mesos. It is either `apache`, or `bundled` for mesosctl's own implementation.
 "Declared" means set in the inventory.
@@ -30,7 +31,7 @@ MESOS_FLAGS = (
     *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key", "volume_retention"),
     *("logins", "recovery_timeout"),
 )
-"""The flags of masters and agents that the safety checks compare. None holds a secret."""
+"""The flags of masters and agents that the safety checks compare. The values of these flags contain no secrets."""
 MARATHON_FLAGS = (
     "mesos_authentication_principal",
     "failover_timeout",
@@ -52,12 +53,13 @@ class ServiceConfiguration:
     runtime: str = ""
     """`bundled` or `apache`, "" if the program no longer exists."""
     started: bool = False
-    """Whether the service has ever run. For a master or Marathon this is not certain, and True means "may have run"."""
+    """Whether the service has ever run. For a master or Marathon, True only means that the service may have run."""
     flags: Mapping[str, str] = field(default_factory=dict)
     """The flags in `MESOS_FLAGS` or `MARATHON_FLAGS` that are set, and the variables that turn TLS on."""
     zookeeper: tuple[str, ...] = ()
     """The ZooKeeper servers that keep the service's state, as `address:port`. Empty if it uses no ZooKeeper."""
     zk_path: str = ""
+    """The path in ZooKeeper under which the service keeps its state."""
     login: str = ""
     """SHA-256 of the `user:password` with which the service logs in to ZooKeeper, or "" if it uses no password."""
     masters_path: str = ""
@@ -71,7 +73,7 @@ class LoginFacts:
     """Whether a host still depends on the shared agent credential.
 
     In older versions of mesosctl, all agents registered with the master using one shared credential. Now each agent
-    gets its own.
+    gets its own credential.
     """
 
     accepts_shared: bool = False
@@ -98,24 +100,31 @@ class MesosFacts:
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys with which the host's Marathon encrypts the secrets of apps."""
     data: frozenset[str] = frozenset()
-    """The paths at which a master's registry exists. Both the current work_dir and the declared work_dir are searched.
+    """The paths at which a master's registry, its database of agents, exists.
 
-    The bundled runtime keeps the registry in `…/registry`, and Apache Mesos in `…/replicated_log`.
+    Both the current work_dir and the declared work_dir are searched. The bundled runtime keeps the registry in
+    `…/registry`, and Apache Mesos keeps it in `…/replicated_log`.
     """
     masters: tuple[str, ...] = ()
     """The addresses of all masters, from the host's start scripts."""
     registered_as: str = ""
-    """The host name under which the agent last registered, whatever its flags say now. Only for the bundled runtime."""
+    """The host name under which the agent last registered, which may differ from its current flags.
+
+    Only the bundled runtime records this name.
+    """
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
-    """Ids of the tasks that share an executor: the tasks of pods, and of frameworks that bring their own executors."""
+    """Ids of the tasks that may share an executor with other tasks.
+
+    These are the tasks of pods, and the tasks of frameworks that bring their own executors.
+    """
     owners: Mapping[str, str] = field(default_factory=dict)
     """By task id, the id of the framework that owns the task."""
     recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
     """By task id, the number of seconds for which the task survives while its agent is down.
 
-    Agents of Apache Mesos and of mesosctl before 0.6 do not record this time.
+    Only the bundled runtime records this time, since mesosctl 0.6.
     """
     frameworks: Mapping[str, str] = field(default_factory=dict)
     """By framework id, the names of the frameworks on the agent. Only for the bundled runtime."""
@@ -126,16 +135,19 @@ class MesosFacts:
     trash_paths: tuple[str, ...] = ()
     """The destroyed volumes that the agent still keeps in its work_dir."""
     reserved_paths: tuple[str, ...] = ()
-    """The paths that the agent's checkpoint of reservations and volumes mentions. Only if the agent has data disks."""
-    present: Mapping[str, str] = field(default_factory=dict)
-    """By service name, the runtime that is installed where the inventory expects the service, or "" if there is none.
+    """The paths that occur in the agent's checkpoint of reservations and volumes.
 
-    A program that mesosctl has installed itself, under /opt/mesos, does not count.
+    They are only collected if the agent has data disks.
+    """
+    present: Mapping[str, str] = field(default_factory=dict)
+    """By service name, the runtime that someone else has installed at the service's declared path.
+
+    The value is "" if there is no program at that path. mesosctl's own installation, under /opt/mesos, does not count.
     """
     unread: tuple[str, ...] = ()
     """The paths of the configuration files that cannot be read."""
     installed: frozenset[str] = frozenset()
-    """The services that mesosctl has installed, whatever the host's roles are now."""
+    """The services that mesosctl has installed, including services that the inventory no longer assigns to the host."""
     prefixes: tuple[str, ...] = ()
     """Every installation prefix of Mesos (the inventory's `mesos.prefix`) that the host has had."""
     homes: tuple[str, ...] = ()
@@ -143,8 +155,8 @@ class MesosFacts:
     strangers: Mapping[str, str] = field(default_factory=dict)
     """The masters, agents and Marathons that use a declared port, but were not started by mesosctl.
 
-    Each key is a service name. The value has the PID and the systemd unit of the foreign process. mesosctl replaces
-    such a process: it starts its own service, even if the foreign process has exited in the meantime.
+    Each key is a service name. The value has the PID and the systemd unit of the process. mesosctl will replace such a
+    process with its own service.
     """
     packages: tuple[str, ...] = ()
     """The OS packages that mesosctl has installed, for whatever role."""
@@ -174,7 +186,11 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> MesosFacts:
-    """Parse the output of `facts/mesos.sh`."""
+    """Parse the output of `facts/mesos.sh`, which consists of `KEY VALUE` lines.
+
+    `answer.first(key)` returns the first value for a key, or "". `all` returns all the values, and `pairs` splits each
+    value at its first space.
+    """
     installed_items = _list_installed_services(answer)
     config_folders = _find_parent_folders(installed_items, r"/mesos-(?:master|agent)-env\.sh")
     # Reduce the path of a unit file or init script to the name of its service.
@@ -184,7 +200,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         master=_parse_configuration(answer, "mesos-master"),
         agent=_parse_configuration(answer, "mesos-agent"),
         marathon=_parse_configuration(answer, "marathon"),
-        # Each value printed under this key is the name of a field that is true.
+        # The script prints the names of the `LoginFacts` fields that are true, such as `uses_own`.
         logins=LoginFacts(**dict.fromkeys(answer.all("mesos_login"), True)),
         users=_parse_user_list(answer),
         secret_keys=merge_keys(filter(KEY.fullmatch, answer.all("mesos_secret_key"))),
@@ -215,10 +231,10 @@ def read(answer: PrintedValues) -> MesosFacts:
 
 
 def _list_installed_services(answer: PrintedValues) -> list[str]:
-    """Return the services, unit files and start scripts that mesosctl has installed, whatever the host's roles are now.
+    """Return the names of the services that mesosctl has installed, and the paths of their unit files and scripts.
 
-    Each host keeps a list of what mesosctl has done on it. The script prints the services from that list under the keys
-    `enabled` and `started`, and the files under the key `recorded`.
+    Each host keeps a list of what mesosctl has done on that host. `facts/mesos.sh` prints the services from that list
+    under the keys `enabled` and `started`, and the files under the key `recorded`.
     """
     # The value of `components` has the names of all services that mesosctl can install, joined by `|`.
     service_pattern = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
@@ -247,7 +263,7 @@ def _parse_configuration(answer: PrintedValues, program: str) -> ServiceConfigur
     if program not in runtimes:
         return None
 
-    # The text has the form `SERVERS/PATH LOGIN_DIGEST`.
+    # The text has the form `SERVERS/PATH LOGIN_DIGEST`, such as `10.0.0.1:2181,10.0.0.2:2181/mesos 9f86d0…`.
     zookeeper_text = dict(answer.pairs("mesos_zk")).get(program, "")
     location, _, login = zookeeper_text.partition(" ")
     servers, slash, path = location.partition("/")
@@ -280,5 +296,6 @@ def _parse_mesos_flags(answer: PrintedValues, program: str) -> dict[str, str]:
 
 def _parse_marathon_flags(answer: PrintedValues) -> dict[str, str]:
     """Return the flags in Marathon's start script, in which each line has a flag and its shell-quoted value."""
+    # A line ends with a backslash that continues the command, or with `"$@"` if it is the last line. Remove both.
     lines = (line.removesuffix('"$@"').rstrip("\\ ") for line in answer.all("marathon_flag"))
     return {words[0]: "".join(words[1:]) for line in lines if (words := shlex.split(line))}
