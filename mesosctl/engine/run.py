@@ -295,17 +295,17 @@ class Run:
     def facts_of(self, hosts: Sequence[Host]) -> dict[str, Facts]:
         """Return the current facts of `hosts`, which need not belong to this run. Unreachable hosts are left out."""
         # This run may have changed its own hosts, so the survey's facts are only used for hosts outside this run.
-        still_current = self._survey.report.hosts.keys() - self.report.hosts if self._survey else set()
+        only_in_survey = self._survey.report.hosts.keys() - self.report.hosts if self._survey else set()
         surveyed = self._survey.facts if self._survey else {}
         facts = {
-            host.name: surveyed[host.name] for host in hosts if host.name in still_current and host.name in surveyed
+            host.name: surveyed[host.name] for host in hosts if host.name in only_in_survey and host.name in surveyed
         }
 
         def gather_one(host: Host) -> None:
             with suppress(TransportError):
                 facts[host.name] = gather(self.cluster, host, partial(self._execute, host))
 
-        self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in still_current], gather_one, shown=False)
+        self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in only_in_survey], gather_one, shown=False)
         return facts
 
     def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool = False) -> ResultReader:
