@@ -1,7 +1,8 @@
 """Builds the HTTP responses of the runtime's servers, in the formats that Apache Mesos uses.
 
-JSON is wrapped in a function call if the request has `?jsonp=`, and a body is compressed with gzip if it is large and
-the client accepts that. `long_response` is for very large bodies, which must not block the event loop.
+JSON is wrapped in a function call if the request has `?jsonp=`. A large body is compressed if the client accepts gzip.
+`long_response` is for very large bodies, which must not block the event loop. It takes the body as `Parts`, a sequence
+of byte strings.
 """
 
 from __future__ import annotations
@@ -22,10 +23,9 @@ GZIP_MINIMUM_BYTES = 1024
 _LARGE_BODY_BYTES = 2**18
 """From this size on, `long_response` compresses a body in a thread, or writes it in blocks."""
 _GZIP_LEVEL = 1
-"""The fastest level of gzip.
+"""The fastest level of gzip, which is five times as fast as the usual level.
 
-Even this level shrinks the JSON state of thousands of tasks to a fortieth of its size. It is five times as fast as the
-usual level.
+Even this level shrinks the JSON state of thousands of tasks to a fortieth of its size.
 """
 
 TEXT_CONTENT_TYPE = "text/plain; charset=utf-8"

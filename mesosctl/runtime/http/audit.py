@@ -47,7 +47,7 @@ class _AuditEntry:
     action: str
     target: str
     changes: bool
-    """Whether the request changes something. If not, it is logged only when it is refused."""
+    """Whether the request changes something. A request that changes nothing is logged only when it is refused."""
     login: str | None = None
     proven: bool = False
     """Whether the caller has sent the correct password for `login`."""
@@ -69,8 +69,9 @@ class AuditLog:
     def __init__(self, service: str) -> None:
         self._service = service
         self._refusals: Counter[str | None] = Counter()
-        """The number of refusals logged in the current window, by caller. The key None counts all unauthenticated
-        callers.
+        """The number of refusals logged in the current window, by caller.
+
+        The key None holds the total for all unauthenticated callers.
         """
         self._omitted_count = 0
         """The number of refusals in the current window that were not logged."""
@@ -123,8 +124,9 @@ class AuditLog:
     ) -> None:
         """Write an audit line, unless it is a refusal beyond the rate limit.
 
-        `proven` says whether the caller has sent the correct password for `login`. If not, a refusal counts against the
-        caller's address and not against that user. This method must be called in the event loop.
+        `proven` says whether the caller has sent the correct password for the user `login`. Without that proof, a
+        refusal counts toward the rate limit of the caller's address, and not toward the limit of that user. This method
+        must be called in the event loop.
         """
         proven_login = login if proven else None
         if result != "refused" or self._count_refusal(proven_login, address):
@@ -196,7 +198,9 @@ def set_audit_user(request: web.Request, login: str, *, proven: bool = True) -> 
 
 
 def skip_audit(request: web.Request) -> None:
-    """Keep a request out of the log. This is for a request that was forwarded to another server, which logs it."""
+    """Keep a request out of this server's audit log. Call this after forwarding the request to a server that logs
+    it.
+    """
     if entry := request.get(_AUDIT_ENTRY):
         entry.logged = True
 

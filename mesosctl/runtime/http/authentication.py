@@ -1,8 +1,8 @@
 """Authenticates the HTTP requests to a Mesos master or agent, and checks that the caller may use the route.
 
-As in Apache Mesos, each route belongs to a realm, such as `readonly` or `scheduler`, and the server's flags say which
+As in Apache Mesos, each route belongs to a realm, such as `readonly` or `scheduler`. The server's flags say which
 realms require authentication. Public routes have no realm. The default realm is `readwrite`, so a new route is
-protected. Only administrators may use such a route, unless the module `rights` allows more.
+protected. Only administrators may use a route of that realm, unless the module `rights` opens the route to other users.
 
 A "login" is a user account. A `Permit` holds what one caller may do, according to the account's rights and the access
 control lists. Handlers get the caller's permit from `permit_of`, and the caller from `principal_of`.
@@ -50,7 +50,10 @@ _REALM_BY_PATH = {
     "/internal/agent": Realm.AGENT,
 }
 _EXECUTOR_PATHS = frozenset({"/api/v1/executor", "/api/v1"})
-"""The routes that executors may use. The default executor starts its tasks through the operator API."""
+"""The routes that executors may use.
+
+`/api/v1` is the operator API. It is listed because the default executor starts its tasks through that API.
+"""
 _GET_ENDPOINTS_ACL_PATHS = frozenset(
     {"/containers", "/files/debug", "/logging/toggle", "/metrics/snapshot", "/monitor/statistics"}
 )
@@ -131,9 +134,7 @@ class Authentication:
         self._acls = acls
         self._tokens = tokens
         self.by_connection: Callable[[web.Request], Principal | None] = lambda request: None
-        """A function that identifies an executor by its TCP connection. It is the fallback for a request without a
-        valid token.
-        """
+        """A function that identifies an executor by its TCP connection. It is used if a request has no valid token."""
         self.delegation_key: str | None = None
         """The key with which the master signs the requests that it forwards to this agent."""
 
@@ -166,8 +167,9 @@ class Authentication:
                     return self._make_challenge(request, path, realm)
                 request[_PRINCIPAL] = caller
             if realm and self.required:
-                # A server that requires authentication for any realm limits its unauthenticated connections. This
-                # request has met the requirement of its own realm, if any, so its connection is freed from the limits.
+                # A server that requires authentication for any realm limits the number and lifetime of unauthenticated
+                # connections. At this point, the caller has either authenticated or uses a realm that needs no
+                # authentication. So those limits no longer apply to this connection.
                 lift_connection_limits(request)
 
             login = caller.login if caller else None
@@ -185,7 +187,7 @@ class Authentication:
         return authenticate
 
     async def _identify_caller(self, request: web.Request, path: str, realm: Realm) -> Principal | None:
-        """Return the user or executor that sent a request, or None if it has no valid credentials."""
+        """Return the user or executor that sent a request, or None if the request has no valid credentials."""
         header = request.headers.get(hdrs.AUTHORIZATION, "")
         if realm is not Realm.EXECUTOR:
             login = self._read_delegated_login(request, header) or await self._logins.authenticate(request)
@@ -232,7 +234,7 @@ class Authentication:
 
     def _check_endpoint_acl(self, path: str, permit: Permit) -> None:
         """Raise Refusal (403) if the access control lists deny the caller this whole endpoint."""
-        # Both endpoints serve the same metrics, so the same rule applies.
+        # `/metrics/prometheus` serves the same metrics as `/metrics/snapshot`, so the same rule applies.
         path = "/metrics/snapshot" if path == "/metrics/prometheus" else path
         # Endpoints also have former names, such as `/monitor/statistics.json`.
         path = path.removesuffix(".json")
@@ -243,7 +245,7 @@ class Authentication:
 
 
 def permit_of(request: web.Request) -> Permit:
-    """Return the permissions of the caller."""
+    """Return the permissions of the caller. If the middleware has stored none, everything is allowed."""
     return request.get(_PERMIT) or ANYTHING
 
 

@@ -3,11 +3,6 @@
 A browser sends requests on behalf of every page that its user opens. These requests come from inside the user's
 network, and carry the passwords that the browser remembers. A page of any site could therefore launch tasks, unless the
 servers check where a request comes from. Only requests from browsers are checked. Other programs are never refused.
-
-A request counts as a browser's if it has `Origin`, `Sec-Fetch-Site` or `Accept-Language`. Browsers add these headers by
-themselves. A page cannot remove them, and cannot forge the first two. Node.js also sends `Accept-Language`, but unlike
-a browser it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`. `User-Agent` is not used, because Firefox lets pages set
-it, and PowerShell calls itself Mozilla.
 """
 
 from __future__ import annotations
@@ -36,7 +31,7 @@ SEC_FETCH_MODE = "Sec-Fetch-Mode"
 FORWARDED_HOST = "X-Forwarded-Host"
 """The header in which a proxy passes on the original `Host`.
 
-It can be trusted here, because a page of another site cannot send this header unless CORS allows that.
+The header can be trusted here, because a page of another site cannot send it without permission through CORS.
 """
 ANY_ORIGIN = "*"
 _READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
@@ -77,6 +72,16 @@ def parse_web_origin(text: str) -> WebOrigin:
 
 
 def is_browser(request: web.Request) -> bool:
+    """Return whether a request comes from a browser.
+
+    Browsers add `Origin`, `Sec-Fetch-Site` and `Accept-Language` by themselves. A page cannot remove these headers, and
+    cannot forge the first two. Either of the first two therefore marks a browser.
+
+    `Accept-Language` alone also marks a browser, unless the request has `Sec-Fetch-Mode`. That combination comes from
+    Node.js, since a browser never sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+
+    `User-Agent` is no help, because Firefox lets pages set that header, and PowerShell calls itself Mozilla.
+    """
     headers = request.headers
     if hdrs.ORIGIN in headers or SEC_FETCH_SITE in headers:
         return True
@@ -99,10 +104,10 @@ def _make_refusal(problem: str, host: str) -> Refusal:
 
 
 class BrowserHosts:
-    """The hosts under which browsers reach the cluster, read from the file given by `--browser_hosts`.
+    """The host names that browsers may use for the cluster, read from the file given by `--browser_hosts`.
 
     Each line of the file is `host` or `host:port`. The ports 80 and 443 are left out. The file is read again when it
-    changes, so that adding a host to the cluster restarts nothing.
+    changes, so that no server needs a restart when a host is added to the cluster.
     """
 
     def __init__(self, path: str | None) -> None:
@@ -162,8 +167,8 @@ class BrowserCheck:
         """Raise Refusal (403) for a request that a page of another site may have sent.
 
         A request passes if its `Origin` is one of the allowed origins or is listed in `--browser_hosts`. Any other
-        request must meet two conditions. It must address this server by one of the server's real names. And it must
-        either only read, or come from one of the server's own pages.
+        request must meet two conditions. First, its `Host` header must be a known name or an address of this server.
+        Second, the request must either only read, or come from one of the server's own pages.
         """
         if normalize_path(request.path) in _HEALTH_CHECK_PATHS or not is_browser(request):
             return
@@ -225,8 +230,8 @@ class BrowserCheck:
             # The browser vouches for the origin, even if a proxy has changed the Host header.
             return True
 
-        # The page's host must be listed in `--browser_hosts`, or be the host that the request is addressed to. Behind a
-        # proxy, that host is in X-Forwarded-Host.
+        # The page's host must be listed in `--browser_hosts`, or be the host in the request's Host header. If a proxy
+        # has changed that header, the original value is in X-Forwarded-Host.
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
         return parse_web_origin(source) in {
             *known_hosts,

@@ -59,7 +59,7 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
 def add_json_aliases(routes: Iterable[web.RouteDef], *paths: str) -> list[web.RouteDef]:
     """Return `routes`, plus an alias with the suffix `.json` for each of `paths`.
 
-    Before Mesos 1.8, these endpoints also had such names: `/state.json` for `/state`.
+    Before Mesos 1.8, `/state` could also be requested as `/state.json`, for example.
     """
     current_routes = [*routes]
     aliases = (
@@ -85,7 +85,8 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
         )
 
     async def toggle(request: web.Request) -> web.StreamResponse:
-        # Only a request with a query sets the level. It is audited as a change, and needs permission.
+        # A request without a query only reads the log level. A request with a query sets the level, so it is audited as
+        # a change and needs permission.
         amend_audit_entry(request, changes=bool(request.query))
         if request.query:
             permit_of(request).require("set_log_level")

@@ -35,7 +35,8 @@ SWEEP_SECONDS = 1.0
 GRACE_SECONDS = 5.0
 """A connection younger than this is not closed merely because there are many anonymous connections.
 
-Without this grace period, the agents would be disconnected when they all connect to a new leading master at once.
+All agents connect at once when a new master is elected. Without this grace period, many of them would be disconnected
+before they could authenticate.
 """
 _MAX_EVICTED_AT_ONCE = 64
 _WARNING_INTERVAL_SECONDS = 60.0
@@ -77,10 +78,10 @@ class _AnonymousConnection:
 
     @property
     def awaits_answer(self) -> bool:
-        """Whether the client has done its part, and is waiting for the server.
+        """Whether the client has sent its request, and is waiting for the server.
 
-        Normally the client must have sent its whole request. A request in RecordIO, Mesos' format for streams, may
-        never end, so its start is enough.
+        Normally the whole request must have arrived. A request in RecordIO, Mesos' format for streams, may never end,
+        so the start of such a request is enough.
         """
         request = self.request
         return request is not None and (request.content.is_eof() or request.content_type == MediaType.RECORDIO)
@@ -122,8 +123,8 @@ class Connections:
             if connection := self._anonymous.get(_get_descriptor(request.transport)):
                 connection.request = request
                 # The request stores the lambda, so the lambda must not refer to the request. Such a reference cycle
-                # would keep the 256 kB buffer of a closed TLS connection alive until the next garbage collection. On a
-                # master, collections are rare.
+                # would keep the 256 kB buffer of a closed TLS connection alive until the next garbage collection, which
+                # on a master can be a long time.
                 transport = request.transport
                 request[_LIFT_LIMITS] = lambda: self.trust(transport)
             return await handler(request)
@@ -158,7 +159,8 @@ class Connections:
 
         # The descriptor may still be listed for an earlier connection that was closed.
         self._anonymous.pop(descriptor, None)
-        # Even a connection to another loopback address, such as 127.0.0.2, comes from 127.0.0.1.
+        # A local client normally has the address that it connects to. But a client that connects to another loopback
+        # address, such as 127.0.0.2, has the address 127.0.0.1.
         is_local = peer_address in (own_address, "127.0.0.1")
         self._anonymous[descriptor] = _AnonymousConnection(
             connection, peer_address, is_local, opened=now, deadline=now + self.limits.seconds
@@ -187,14 +189,16 @@ class Connections:
     def make_room(self) -> bool:
         """Return whether there is room for a new connection, after closing old anonymous connections if necessary.
 
-        Nothing is closed while the total is below its limit. If the address with the most connections exceeds the limit
-        per address, its oldest connections are closed. Otherwise the oldest connections of all addresses are closed,
-        but only after their grace period. If this returns False, the caller must wait and try again.
+        Nothing is closed while the total is below its limit. Otherwise, if the busiest address exceeds the limit per
+        address, the oldest connections from that address are closed. If no address exceeds that limit, the oldest
+        connections overall are closed, provided that their grace period is over.
+
+        If this returns False, the caller must wait and try again.
         """
         if len(self._anonymous) < self.limits.total:
             return True
 
-        # Grouping also forgets the connections that were closed, which may already be enough.
+        # `_prune_and_group` forgets the connections that were closed meanwhile, which may already make room.
         by_address = self._prune_and_group()
         if len(self._anonymous) < self.limits.total:
             return True

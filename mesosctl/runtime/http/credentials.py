@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol.codec import decode
 log = logging.getLogger(__name__)
 
 Secrets = Mapping[str, tuple[str, ...]]
-"""The valid secrets of each principal. A principal has several while its secret is being rotated."""
+"""The valid secrets of each principal (a user name). A principal has several secrets during a rotation."""
 
 
 def read_credentials(path: str) -> Secrets:

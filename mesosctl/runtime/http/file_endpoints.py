@@ -1,8 +1,9 @@
 """The HTTP endpoints `/files/browse`, `/files/read`, `/files/download` and `/files/debug` of masters and agents.
 
-Operators and the web UI use them to read logs and the files in sandboxes. This module parses the queries and formats
-the responses. Clients ask for virtual paths. `Files` maps them to paths on the host, and checks the caller's
-permissions, which `permit_of` returns. A `Refusal` becomes an HTTP error response.
+Operators and the web UI use these endpoints to read logs and the files in sandboxes. This module only parses the
+queries and formats the responses. A `Files` object translates the path in a query (a "virtual" path) into a path on the
+host, and checks the caller's permissions. `permit_of` returns those permissions. A `Refusal` becomes an HTTP error
+response.
 """
 
 from __future__ import annotations
@@ -78,6 +79,8 @@ class _Download(web.FileResponse):
 
     def __init__(self, file: int, opened: ExitStack, headers: dict[str, str]) -> None:
         """Prepare to send the file with the descriptor `file`. `opened` is an exit stack that closes the descriptor."""
+        # FileResponse needs a path. This path refers to the file that was already checked and opened, even if the
+        # file's original path has been replaced since.
         super().__init__(Path(f"/proc/self/fd/{file}"), headers=headers)
         self._opened = opened
 

@@ -58,9 +58,9 @@ class Files:
     ) -> None:
         """Create the service from three callbacks of the server.
 
-        `attached` returns the current mapping from virtual paths to paths on the host. The other two take an attached
-        virtual path. `needed` returns the permission that is required to read the path. `app_at` returns the id of the
-        Marathon app whose sandbox is attached there, or None.
+        `attached()` returns the current mapping from virtual paths to paths on the host. `needed(virtual_path)` returns
+        the permission that is required to read an attached path. `app_at(virtual_path)` returns the id of the Marathon
+        app whose sandbox is attached at that path, or None.
         """
         self._get_attached = attached
         self._get_required_permission = needed
@@ -147,8 +147,8 @@ class Files:
             if not _is_below(real_path, root):
                 raise _make_inaccessible_error(path)
 
-            # A "limited" caller is a user who is not an administrator. Such a user may list sandboxes and read their
-            # stdout and stderr, but may read other files only with the right to deploy the app.
+            # A "limited" caller is a user who is not an administrator. Such a user may list a sandbox, and read its
+            # stdout and stderr. To read other files, the user needs the right to deploy the app that owns the sandbox.
             if permit.is_limited:
                 if action != "access_sandboxes":
                     raise permit.make_refusal("read the log of a master or an agent")
@@ -165,8 +165,9 @@ class Files:
 def _list_entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
     """Yield the metadata of each entry of `directory`, whose virtual path is `path`.
 
-    If a symbolic link points to something inside `root`, the target's metadata are shown. Any other link is listed as a
-    link, because even the size of its target might reveal something about a secret.
+    If a symbolic link points to something inside the attached directory `root`, the target's metadata are shown. For
+    any other link, the link's own metadata are shown, because even the target's size might reveal something about a
+    secret.
     """
     for name in sorted(os.listdir(directory)):
         display_name = os.fsencode(name).decode(errors="replace")  # names need not be valid text

@@ -1,12 +1,15 @@
 """Tells a person who sends plain HTTP to a server's TLS port to use HTTPS instead.
 
-The response is an error, and the request never reaches the server's routes. It is deliberately not a redirect or a
-request for a password. A script would follow those and succeed, and would keep sending its password unencrypted.
+The response is an error, and the request never reaches the server's routes. The response is deliberately not a redirect
+or a request for a password. A script would follow a redirect and succeed, so nobody would notice that it keeps sending
+its password unencrypted.
 
 The cluster's own programs get no response at all. When their connection is closed, they try again with TLS (see the
-module `tls_choice`). An error status would do harm: an executor that was started before the cluster switched to TLS
-would conclude that its agent rejects it, and would kill its task. Executors keep running when mesosctl is upgraded, so
-this module must also recognize the executors of all earlier releases.
+module `tls_choice`). An error status would do harm. For example, an executor may have been started before the cluster
+switched to TLS. After an error status, it would conclude that its agent rejects it, and would kill its task.
+
+Executors keep running when mesosctl is upgraded. So the test for the cluster's own programs must also recognize the
+executors of all earlier releases of mesosctl.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ _METHOD = re.compile(rb"[A-Z]{1,16}(?: |\Z)")
 _REQUEST_LINE = re.compile(r"([A-Z]+) (\S+) HTTP/1\.[01]")
 _HOST = re.compile(r"([A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])(:[0-9]{1,5})?")
 _CLUSTER_PROGRAM = re.compile(r"aiohttp/|^libprocess/|^mesos-")
-"""Matches the `User-Agent` of this project's own servers, which use aiohttp, and of libmesos."""
+"""Matches the `User-Agent` of this project's servers, which use aiohttp, and of Apache Mesos' library libmesos."""
 _FRAMEWORK_APIS = ("/api/v1/executor", "/api/v1/scheduler")
 
 
@@ -92,7 +95,8 @@ def _is_from_cluster_program(request: _Request) -> bool:
 
 def _build_answer(request: _Request) -> bytes:
     """Return the 400 response, which gives the HTTPS address and warns if a password was sent in clear text."""
-    # Only a well-formed host is repeated, so that nobody can make the server print a text of their choice.
+    # The response quotes the Host header only if the header is well formed, so that nobody can make the server print a
+    # text of their choice.
     host = _HOST.fullmatch(request.headers.get("host", ""))
     if host:
         name, colon_and_port = host.groups()

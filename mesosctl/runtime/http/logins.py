@@ -1,8 +1,8 @@
 """Checks the user name and password of HTTP basic authentication (RFC 7617) for the master, the agent and Marathon.
 
 A "login" is a user account. It has a name, password hashes, and a kind such as `admin` that determines its rights.
-Logins come from the file given by `--logins`, which is read again when it changes. They also come from Mesos' and
-Marathon's own flags for clear-text passwords. When a login is revoked, its open connections are closed.
+Logins have two sources. One is the file given by `--logins`, which is read again when it changes. The other is Mesos'
+and Marathon's own flags for clear-text passwords. When a login is revoked, its open connections are closed.
 
 A hash is called "slow" if it has so many rounds that checking it takes noticeable time.
 """
@@ -34,7 +34,7 @@ WATCH_SECONDS = 1.0
 _MAX_CACHED_RESULTS = 4096
 """How many results of slow password hashes are cached."""
 _CLEAR_TEXT = ""
-"""A placeholder for `matched_hash` when the password was compared with a clear-text password, and not with a hash."""
+"""Stands in for "the hash that a password matched" if the password matched a clear-text password instead."""
 _LOGIN = web.RequestKey("login", LoginEntry)
 
 
@@ -57,8 +57,8 @@ class Logins:
     missing or damaged.
 
     `passwords` has the clear-text passwords of `--credentials` or `--http_credentials`, by user name. These users are
-    administrators by default. If the file also lists such a user, the kind in the file applies instead. If that user is
-    later removed from the file, the user is revoked, and does not become an administrator again.
+    administrators, unless the file lists them with another kind. Once the file has listed such a user, removing the
+    user from the file revokes the login. The user does not become an administrator again.
     """
 
     def __init__(self, path: str | None, passwords: Secrets | None = None) -> None:
@@ -66,7 +66,7 @@ class Logins:
         self._path = path
         self.passwords = passwords or {}
         self._administrators = {name: LoginEntry(name, "admin") for name in self.passwords}
-        """The users in `passwords` that the file has never listed."""
+        """A login of the kind `admin` for each user in `passwords`, until the file lists that user."""
 
         self._from_file: dict[str, LoginEntry] = {}
         """The logins in the file, by name."""
@@ -75,8 +75,9 @@ class Logins:
 
         self._cache_hmac_key = os.urandom(32)
         self._cached_results: dict[bytes, bool] = {}
-        """Whether a password matches a slow hash. The key is an HMAC of hash and password, so that no password is kept
-        in memory.
+        """Whether a password matches a slow hash.
+
+        The key is an HMAC of the hash and the password, so that no password is kept in memory.
         """
         self._hasher = ThreadPoolExecutor(1, "passwords")
         self._hashing_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -164,7 +165,11 @@ class Logins:
         return None
 
     def _cache_result(self, key: bytes, matches: bool) -> None:
-        """Cache the result of a slow hash. A full cache is first reduced to its most recent successes."""
+        """Cache whether a password matches a slow hash.
+
+        If the cache is full, first drop everything except the latest correct passwords, which may fill up to half of
+        it.
+        """
         if len(self._cached_results) >= _MAX_CACHED_RESULTS:
             accepted = [cached_key for cached_key, has_matched in self._cached_results.items() if has_matched]
             self._cached_results = dict.fromkeys(accepted[-_MAX_CACHED_RESULTS // 2 :], True)

@@ -39,7 +39,10 @@ def join_into_blocks(parts: Parts) -> Iterator[bytes]:
 
 
 async def write_all(parts: Parts, write: Callable[[bytes], Awaitable[None]]) -> None:
-    """Write the parts to a client. Other tasks get to run even if the client is so fast that `write` never waits."""
+    """Write the parts to a client, block by block.
+
+    Other asyncio tasks get to run after each block, even if the client is so fast that `write` never waits.
+    """
     for block in join_into_blocks(parts):
         await write(block)
         await asyncio.sleep(0)

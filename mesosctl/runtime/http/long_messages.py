@@ -31,10 +31,10 @@ async def prepare_codec(message: type[WireMessage], media: MediaType) -> None:
 
 
 def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
-    """Return a lazy list of `view(item)` for each item. The entries are computed only when the message is encoded.
+    """Return a list whose entries are `view(item)` for each item, but compute them only when the message is encoded.
 
-    The result is really a `LazyList`, but is typed as a tuple so that it fits into a message. Such a message can only
-    be encoded with `encode_message_in_parts`.
+    The result is really a `LazyList`, but is typed as a tuple so that it fits into a message. A message with such a
+    list can only be encoded with `encode_message_in_parts`.
     """
     lazy_list = LazyList(view, items)
     return cast("tuple[M, ...]", lazy_list) if len(lazy_list) else ()
