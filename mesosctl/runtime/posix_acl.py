@@ -20,8 +20,8 @@ _ENTRY = struct.Struct("<HHI")
 _OWNER, _USER, _GROUP, _MASK, _OTHERS = 0x01, 0x02, 0x04, 0x10, 0x20
 """The tags, which say to whom an entry applies.
 
-`_USER` is the user with the entry's id, and `_GROUP` is the directory's group. The `_MASK` entry limits the permissions
-of all `_USER` and `_GROUP` entries.
+`_OWNER`, `_GROUP` and `_OTHERS` correspond to the three parts of a file mode. A `_USER` entry applies to the user whose
+id it contains. The `_MASK` entry is an upper limit for the permissions of all `_USER` and `_GROUP` entries.
 """
 _NO_ID = 2**32 - 1
 """The id in entries that are not about a named user or group."""
@@ -38,8 +38,8 @@ def grant_full_access(directory: Path, uid: int) -> None:
     Raises OSError, for example if the file system does not support ACLs.
     """
     owner = directory.stat().st_uid
-    # The default ACL must be set first. A new ACL starts from the directory's mode, and setting the access ACL changes
-    # that mode.
+    # Set the default ACL first. `_update_acl` fills a new ACL from the directory's mode, and that should be the
+    # original mode. Setting the access ACL changes the mode.
     for name in (_DEFAULT, _ACCESS):
         _update_acl(directory, name, {(_USER, owner): _ALL, (_USER, uid): _ALL, (_MASK, _NO_ID): _ALL})
 
@@ -56,7 +56,8 @@ def grant_read_access(directory: Path, uids: Iterable[int]) -> None:
 def _update_acl(directory: Path, name: str, new_entries: Entries) -> None:
     """Add or replace entries in the ACL that is stored in the extended attribute `name`.
 
-    If that ACL does not exist yet, its other entries are taken from the directory's mode.
+    If that ACL does not exist yet, it is created. Its entries for owner, group and others then come from the
+    directory's mode.
     """
     mode = directory.stat().st_mode
     entries_of_mode = {

@@ -19,6 +19,8 @@ from mesosctl.shared.logins import LoginEntry, LoginKind
 
 
 class Rights(NamedTuple):
+    """What one kind of login may use."""
+
     routes: frozenset[str]
     calls: frozenset[str] = frozenset()
     """Types of calls of the operator API."""
@@ -44,7 +46,11 @@ _ROUTES_FOR_READERS = READ_ONLY_ROUTES | {
     "POST /api/v1",
     "POST /page/agents/{id}/api/v1",
 }
-"""All routes that a login needs for reading. The added routes can also make changes, with another method or call."""
+"""All routes that a login needs for reading.
+
+The routes in braces could also change something. For the bare paths, only requests that read are permitted. For the
+operator API (`/api/v1`), only the calls in `Rights.calls` are permitted.
+"""
 READING_CALLS = _split_names(
     "GET_HEALTH GET_VERSION GET_METRICS GET_FLAGS GET_LOGGING_LEVEL GET_STATE GET_MASTER GET_AGENT GET_AGENTS "
     "GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_CONTAINERS GET_OPERATIONS GET_RESOURCE_PROVIDERS GET_ROLES GET_WEIGHTS "
@@ -59,8 +65,8 @@ _SESSION_CALLS = _split_names(
 SCHEDULER_ROUTE = "POST /api/v1/scheduler"
 """The route of the scheduler API.
 
-Schedulers that use the older libmesos driver send their messages to other routes. The right to this route covers those
-routes too.
+Schedulers that use the older libmesos driver send their messages to other routes. A login that may use this route may
+also use the driver's routes.
 """
 
 RIGHTS: Mapping[LoginKind, Rights] = {

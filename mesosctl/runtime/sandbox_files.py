@@ -1,9 +1,9 @@
 """Opens files and directories in a task's sandbox safely. Code that runs as root must not open them in another way.
 
-A task owns its sandbox, and can replace anything in it at any moment: by a link to a file of the host, by a pipe that
-blocks whoever opens it, or by a device. So a path is opened one component at a time, without following symbolic links
-and without blocking, and the type of the file is checked once it is open. `tests/unit/agent/test_sandbox_files.py`
-looks for code that bypasses this module.
+A task owns its sandbox, and can replace any file in it at any moment. The replacement could be a link to a file of the
+host, a device, or a pipe that blocks whoever opens it. So this module opens a path one component at a time, without
+following symbolic links and without blocking. It checks the type of the file once the file is open.
+`tests/unit/agent/test_sandbox_files.py` looks for code that bypasses this module.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from pathlib import Path, PurePosixPath
 _SANDBOX = re.compile(r".*?/executors/[^/]+/runs/[^/]+")
 """Matches the path of an executor's sandbox.
 
-Only the agent can replace an executor's sandbox, so that path can be trusted. The sandbox of a nested container lies
-inside the executor's sandbox. A task can replace it, so its path cannot be trusted.
+Only the agent can replace an executor's sandbox, so that path can be trusted. The sandbox of a nested container is a
+subdirectory of the executor's sandbox. A task can replace that subdirectory, so the rest of the path cannot be trusted.
 """
 
 

@@ -1,4 +1,4 @@
-"""Reads the values of tasks' secrets, and removes secrets from the Mesos messages that masters and agents show.
+"""Reads the values of tasks' secrets, and removes secrets from Mesos messages before masters and agents show them.
 
 In this module, a "login" is the `user:password@` part of a URI.
 """
@@ -20,8 +20,9 @@ M = TypeVar("M", bound=WireMessage | None)
 _LOGIN = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*://)([^/]*|[^/:\[]*:(?![0-9]*/)[^@]*)@")
 """Matches the scheme (group 1) and the login (group 2) of a URI.
 
-The login's second alternative covers a password with an unescaped slash, as in `https://user:a/b@host`. That
-alternative does not apply if a port number follows the colon, as in `https://host:8080/a@b`.
+Group 2 has two alternatives. The first matches an ordinary login. The second matches a password with an unescaped
+slash, as in `https://user:a/b@host`. The second alternative does not match if a port number follows the colon, as in
+`https://host:8080/a@b`.
 """
 
 
@@ -38,13 +39,18 @@ def secret_data(secret: Secret | None, owner: str) -> bytes:
 
 
 def split_login(uri: str) -> tuple[str, str | None]:
-    """Return the URI without its login, and the login itself, not decoded. The login is None if the URI has none."""
+    """Split a URI into the URI without its login, and the login. The login is None if the URI has none.
+
+    Percent escapes in the login are not decoded.
+    """
     match = _LOGIN.match(uri)
     return (match[1] + uri[match.end() :], match[2]) if match else (uri, None)
 
 
 def without_login(uri: str) -> str:
-    """Return a URI that is safe to show. Not only the password is removed, because the user name is often a token."""
+    """Return a URI that is safe to show. The user name is removed as well as the password, because it is often a
+    token.
+    """
     return split_login(uri)[0]
 
 

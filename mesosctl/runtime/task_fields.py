@@ -1,4 +1,4 @@
-"""Records which fields of a Mesos task this runtime supports, and finds the unsupported fields in a given task.
+"""Records which fields of a Mesos task mesosctl's own Mesos supports, and finds the unsupported fields in a task.
 
 `FIELDS` has a rule for every field of TaskInfo, ExecutorInfo, ContainerInfo and the messages inside them. A field is
 implemented, or is harmless to ignore, or makes the task fail with an error ("refused"). Some fields are refused only
@@ -33,7 +33,7 @@ class Place(Enum):
     POD = auto()
     """As part of a pod: on the host, in a nested container."""
     DOCKER = auto()
-    """In the Docker engine: type DOCKER, or type MESOS with a Docker image."""
+    """In the Docker engine. The container has the type DOCKER, or has the type MESOS and a Docker image."""
 
 
 class Support(StrEnum):
@@ -53,7 +53,7 @@ Its arguments are the message that contains the field, and the place where the t
 
 
 class FieldRule(msgspec.Struct, frozen=True):
-    """The support for one field. `note` is shown in the reference page, and is the reason given in a refusal."""
+    """The support for one field. `note` is shown in the reference page, and in the error if the field is refused."""
 
     support: Support
     note: str = ""
@@ -343,7 +343,8 @@ def place_of(container: ContainerInfo | None) -> Place:
 def describe_unsupported_field(message: WireMessage | None, place: Place, path: str) -> str | None:
     """Return an error text about the first unsupported field of a message, or None if all fields are supported.
 
-    `path` names the message in that text. The path of the field is appended to it.
+    `path` is the message's name in that text. For example, with the path `container`, the text may name the field
+    `container.hostname`.
     """
     unsupported = _find_unsupported_field(message, place) if message else None
     if unsupported is None:
@@ -381,10 +382,10 @@ def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, st
 
 @cache
 def _list_fields_to_check(message_type: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
-    """Return the fields of a message type that might be refused, or that contain such a field.
+    """Return the fields of a message type that might be refused, or that contain a field that might be refused.
 
     Each entry has the field's name, its rule, and whether its nested fields must be checked. A task's executor is left
-    out. Callers check the executor separately, because it may run in another place than the task.
+    out. Callers check the executor separately, because the executor's `Place` may differ from the task's.
     """
     rules = FIELDS[message_type]
     entries: list[tuple[str, FieldRule, bool]] = []

@@ -45,8 +45,8 @@ class Client(msgspec.Struct, frozen=True):
     """Whether the client falls back to plain HTTP if a server does not offer TLS."""
 
     def choose_expected_name(self, hostname: str | None) -> str | None:
-        """Return the name that the certificate of the server `hostname` must contain, or None if it must contain the
-        IP.
+        """Return the host name that a server's certificate must contain, or None if the IP address is checked
+        instead.
         """
         return None if self.by_address else hostname
 
@@ -120,7 +120,10 @@ def _make_client_with_optional_certificate(settings: _Settings) -> Client:
 
 @cache
 def get_unverified_client() -> Client:
-    """Return client settings that verify nothing. A client with TLS disabled uses them if a server accepts only TLS."""
+    """Return client settings that do not verify the server's certificate.
+
+    A client that has TLS disabled falls back to these settings if a server accepts only TLS.
+    """
     return Client(client_tls.create_unverified_context(), by_address=True)
 
 
@@ -226,11 +229,12 @@ class _Settings:
             raise ValueError(f"Cannot load {PREFIX}CERT_FILE {cert} with {PREFIX}KEY_FILE {key}: {reason}") from None
 
     def refuse_revoked(self, context: ssl.SSLContext) -> None:
+        """Make a context refuse the certificates that are listed in `REVOKED_FILE`, if that variable is set."""
         if path := self.get_text("REVOKED_FILE"):
             refuse_revoked(context, path)
 
     def load_cas(self, context: ssl.SSLContext) -> None:
-        """Make a context trust the configured CAs, or those of the system if none are configured."""
+        """Make a context trust the configured CAs, or the system's CAs if none are configured."""
         file, folder = self.get_text("CA_FILE"), self.get_text("CA_DIR")
         with self._explain_ca_errors():
             if file or folder:

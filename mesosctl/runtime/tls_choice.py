@@ -36,11 +36,13 @@ class TlsChoice:
     ) -> None:
         """Start with the client's configured settings.
 
-        `own`: the client's own TLS settings, or None if it has TLS disabled.
-        `probes_first`: whether a client that may downgrade probes the server from the start. Otherwise it probes only
-        after a connection has failed.
-        `read_again`: a function that reloads the settings. It is called after a failure, because the CAs may have been
-        replaced. If it raises ValueError, the old settings are kept.
+        `own` holds the client's own TLS settings. It is None if the client has TLS disabled.
+
+        `probes_first` matters only for a client that may downgrade. If it is True, the client probes the server from
+        the first connection on. Otherwise the client probes only after a connection has failed.
+
+        `read_again` is a function that reloads the settings. It is called after a failure, because the CAs may have
+        been replaced. If it raises ValueError, the old settings are kept.
         """
         self._reload_settings = read_again
         self._own_settings = own
@@ -49,9 +51,9 @@ class TlsChoice:
     def record_failure(self) -> bool:
         """Record that a connection has failed, and return whether it is worth trying again at once.
 
-        The server may expect the other protocol. So from now on it is probed before each connection, unless the client
-        insists on TLS. A retry is worthwhile if the failed connection was made without a probe, and the client may use
-        either protocol.
+        The server may expect the other protocol. So from now on the client probes the server before each connection,
+        unless the client may use only TLS. A retry is worthwhile if the failed connection was made without a probe, and
+        the client may use either protocol.
         """
         if self._reload_settings:
             with suppress(ValueError):
@@ -71,7 +73,7 @@ class TlsChoice:
         if not self._should_probe or (own_settings and not own_settings.downgrades):
             return own_settings
 
-        # A client with TLS enabled prefers TLS, and a client without it prefers plain HTTP.
+        # A client with TLS enabled prefers TLS. A client with TLS disabled prefers plain HTTP.
         if own_settings:
             return own_settings if await offers_tls(host, port) else None
         only_tls = not await accepts_plain(host, port) and await offers_tls(host, port)
@@ -119,6 +121,7 @@ async def _fetch_first_byte(host: str, port: int, request: bytes) -> bytes:
 def _make_client_hello() -> bytes:
     """Return a TLS ClientHello, the first message of a handshake."""
     written = ssl.MemoryBIO()
+    # Start a handshake in memory. It writes the ClientHello, and then raises an error because no server answers.
     with suppress(ssl.SSLWantReadError):
         get_unverified_client().context.wrap_bio(ssl.MemoryBIO(), written).do_handshake()
     return written.read()

@@ -1,7 +1,7 @@
 """Formats attributes, reservations and tasks for HTTP responses. The master and the agent share this code.
 
-A "view" is the JSON that endpoints such as `/state` return. Mesos' operator API returns protocol messages instead, such
-as the result of `make_task_message`.
+The functions named `…_view` build the JSON that endpoints such as `/state` return. `make_task_message` builds a
+protocol message for Mesos' operator API.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ Json = dict[str, Any]
 
 
 def attributes_view(attributes: Iterable[Attribute]) -> dict[str, float | str]:
-    """Return an agent's attributes by name. Each value is a number, or a text in the syntax of the flag
-    `attributes`.
+    """Return an agent's attributes by name.
+
+    Each value is a number or a text. Ranges and sets are written as in the flag `attributes`: `[1-5]` and `{a, b}`.
     """
     return {attribute.name: _attribute_view(attribute) for attribute in attributes}
 
@@ -113,7 +114,7 @@ def make_task_message(
     """Return a task as a message of the operator API, with its secrets removed.
 
     `resources` must describe reservations with the field `reservations`, not with the older `role` and `reservation`.
-    `told` is the last status that was sent to the framework.
+    `last_sent_status` is the last status that was sent to the framework.
     """
     return wire.Task(
         name=info.name,

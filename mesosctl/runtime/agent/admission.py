@@ -1,8 +1,8 @@
 """Decides whether the agent rejects the tasks that the master has sent to it.
 
-`core.py` calls these checks before it launches anything. If the agent cannot run a task exactly as requested, it
-rejects the task. A rejection is a pair of the tasks' terminal state and an `Ending`. The `Ending` holds the reason and
-the message for their last status update.
+The agent rejects a task if it cannot run the task exactly as requested. `core.py` calls these checks before it launches
+anything. A rejection is a pair: the terminal state that the tasks get, and an `Ending`. An `Ending` holds the reason
+and the message for the tasks' final status update.
 """
 
 from __future__ import annotations
@@ -72,10 +72,10 @@ def reject_if_executor_unavailable(
     """Return a rejection if the tasks' executor is unsupported or has stopped, or the framework is being shut down.
 
     Returns None if the tasks can run. `info` describes the executor that the tasks ask for. `executor` is the agent's
-    record of that executor, or None if the agent has not started it.
+    record of that executor, or None if the agent has no such executor.
 
-    `expected` means that the master believes that the executor is running already. In that case the agent must
-    not start a new executor, because the master has not accounted for a new executor's resources.
+    `expected` is True if the master expects the executor to be running already. The agent must then not start a new
+    executor, because the master has not accounted for a new executor's resources.
     """
     if problem := explain_unsupported_executor(info):
         return TaskState.TASK_FAILED, Ending(TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED, problem)

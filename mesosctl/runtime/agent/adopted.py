@@ -1,7 +1,7 @@
 """Watches the executors that keep running when the agent is restarted.
 
-The new agent process "adopts" these executors. They are not its child processes. So the agent can notice that an
-executor has exited, but cannot get the exit status.
+Each executor runs in a container, as the container's first process. The new agent process "adopts" these executors.
+They are not its child processes. So the agent can notice that an executor has exited, but cannot get the exit status.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from mesosctl.runtime.process.processes import kill_all, kill_tree, start_time
 UNKNOWN_STATUS = -1
 """The exit status of a process that is not a child of this agent."""
 ExitCallback = Callable[[str, int], None]
-"""A callback that gets a container's id and an exit status. That is a status from waitpid(2), or UNKNOWN_STATUS."""
+"""A callback that gets a container's id and an exit status. The status comes from waitpid(2), or is UNKNOWN_STATUS."""
 
 
 class AdoptedProcesses:
@@ -30,8 +30,8 @@ class AdoptedProcesses:
     def adopt(self, container_id: str, pid: int, started: int | None) -> None:
         """Watch a container's first process, and report its exit with UNKNOWN_STATUS.
 
-        If the process is already gone, the exit is reported at once. `started` is the process's start time. It
-        distinguishes the process from a later one with the same pid.
+        If the process is already gone, the exit is reported at once. `started` is the process's start time, which
+        distinguishes the process from a later process with the same pid.
         """
         # Begin to watch before comparing the start time. In the other order, the pid could be reused between the two
         # steps, and we would watch the wrong process.
@@ -45,22 +45,23 @@ class AdoptedProcesses:
         exited.add_done_callback(lambda _: self._handle_exit(container_id, pid, started))
 
     def destroy(self, container_id: str) -> None:
-        """Kill all processes of a container. Does nothing if it has ended."""
+        """Kill all processes of a container. Does nothing if the container has already stopped."""
         pid = self._pids.get(container_id)
         if pid is not None:
             kill_tree(pid)
 
     def _handle_exit(self, container_id: str, pid: int, started: int | None) -> None:
         if not self._just_exited:
-            asyncio.get_running_loop().call_soon(self._clean_up)  # one clean-up for all that end together
+            # A single call of `_clean_up` handles all processes that exit at about the same time.
+            asyncio.get_running_loop().call_soon(self._clean_up)
         self._just_exited[container_id] = pid, started
 
     def _clean_up(self) -> None:
         """Kill what is left in the sessions of the processes that have just exited, and then report their exits."""
         just_exited, self._just_exited = self._just_exited, {}
-        # Each process was the leader of a session, so its pid is also the session's id. Skip a pid that belongs to a
-        # new process by now, or that process would be killed. Nothing is missed, because Linux does not reuse a pid
-        # while its session has any process left.
+        # Each process was the leader of a session, so its pid is also the session's id. Skip a pid that a new process
+        # has taken by now, so that the new process is not killed. Skipping is safe: Linux reuses a pid only after the
+        # session with that id is empty, so nothing is left to kill.
         session_leaders = [pid for pid, started in just_exited.values() if start_time(pid) in (None, started)]
         kill_all(*session_leaders)
         for container_id in just_exited:

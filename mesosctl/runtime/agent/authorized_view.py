@@ -3,8 +3,8 @@
 `make_authorized_view` hides the frameworks, executors and tasks that the access control lists (ACLs) do not let the
 caller see. The `check_…` functions decide which containers the caller may use or launch.
 
-A caller is either a user who has logged in, or an executor. Only for an executor is `caller.container_id` set, to the
-id of the executor's own container.
+A caller is either a user who has logged in, or an executor. For an executor, `caller.container_id` is the id of the
+executor's own container. For a user, that field is not set.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ _VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
     """Return a shallow copy of the agent with only the records that the caller may see.
 
-    If the ACLs hide nothing, return the agent itself. Do not keep the result for later, because it shares its records
-    with the live agent, which may change them.
+    If the ACLs hide nothing, return the agent itself. Use the result at once and do not keep it. The copy shares
+    records with the live agent, which may change those records.
     """
     if permit.acls is None:
         return agent
@@ -56,7 +56,8 @@ def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
 
 
 def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
-    owners = agent.registry.find_container(executor.container_id)  # its framework and executor
+    # The result is None if no executor has this container.
+    owners = agent.registry.find_container(executor.container_id)
     return owners is not None and permit.allows("view_containers", user_of(*owners))
 
 
@@ -97,11 +98,11 @@ def check_container_action(
 ) -> None:
     """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
 
-    An executor may only act within its own container. For other callers, the ACLs must allow the action on the Unix
+    An executor may only act within its own container. For other callers, the ACLs must allow the action for the Unix
     user of the container's executor.
 
-    A top-level container without an executor is called "standalone". For such a container, `standalone_action` is
-    checked instead of `action`, if it is given.
+    A top-level container without an executor is called "standalone". For such a container, the ACL action
+    `standalone_action` is checked instead, unless that argument is None.
     """
     root = root_of(container_id)
     if caller and caller.container_id:
@@ -125,8 +126,9 @@ def check_launch(
 ) -> None:
     """Raise Refusal (403) unless the caller may launch a container with this command.
 
-    `action` is the prefix of two ACL actions, such as `launch_nested_containers`. `…_under_parent_with_user` is checked
-    for the Unix user of the parent container, and `…_as_user` for the Unix user of the command.
+    `action` is a prefix such as `launch_nested_containers`, from which the names of two ACL actions are built.
+    `ACTION_under_parent_with_user` is checked for the Unix user of the parent container. `ACTION_as_user` is checked
+    for the Unix user of the command.
     """
     under_parent, as_user = f"{action}_under_parent_with_user", f"{action}_as_user"
     check_container_action(agent, permit, caller, container_id, under_parent, "launch_standalone_containers")
@@ -142,7 +144,8 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     """Raise Refusal (403) if an executor would gain rights on the host by launching this container as `user`.
 
     An executor may launch containers as its own user, or as the user of one of its tasks. An executor that runs as root
-    may choose any user. In all other cases, the ACLs must have rules for the action `run_tasks`, and must allow `user`.
+    may choose any user. Any other choice needs permission from the ACLs: they must have rules for the action
+    `run_tasks`, and must allow the framework to run tasks as `user`.
     """
     running = agent.registry.find_container(root_of(container_id).value)
     if running is None or container_id.parent is None:

@@ -55,7 +55,10 @@ TASK_UPDATES = "task.updates"
 
 
 class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`run.info`: the details of an executor's run. With `executor.info`, they restore the agent's `ExecutorRecord`."""
+    """`run.info`: the details of an executor's run.
+
+    A restarted agent rebuilds its `ExecutorRecord` from this file and `executor.info`.
+    """
 
     directory: str = field(name="directory")
     user: str | None = field(name="user")
@@ -63,16 +66,17 @@ class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether this is the built-in executor for a task that has only a command."""
     launched_at: float = field(name="launched_at")
     recovery_timeout: float | None = field(name="recovery_timeout", default=None)
-    """How many seconds the executor waits for an absent agent before it stops its tasks.
+    """How many seconds the executor waits for an absent agent before stopping its tasks.
 
-    `mesosctl stop-cluster` uses this to tell the operator how soon the agent must be back. It is None if the file was
-    written by mesosctl before 0.6.
+    `mesosctl stop-cluster` uses this value to tell the operator how soon the agent must be back. The value is None if
+    the file was written by mesosctl before 0.6.
     """
 
 
 class Forked(msgspec.Struct, frozen=True):
-    """`forked.pid`: the first process of a container. Its start time tells it from a later process with the same
-    pid.
+    """`forked.pid`: the first process of a container.
+
+    The start time, `started`, distinguishes the process from a later process with the same pid.
     """
 
     pid: int = field(name="pid")
@@ -120,10 +124,10 @@ def is_file_name(text: str) -> bool:
 
 
 def to_storable_name(name: str) -> str:
-    """Return the name unchanged, or its SHA-256 digest if it is too long for a file name or contains a NUL.
+    """Return the name unchanged, or its SHA-256 digest if the name is too long for a file name or contains a NUL.
 
-    It does not matter that the digest cannot be turned back into the name. Recovery reads ids from the content of
-    files, never from their names.
+    The digest never has to be turned back into the name. A restarted agent reads ids from the content of the files, not
+    from their names.
     """
     encoded = name.encode()
     return name if len(encoded) <= NAME_BYTES and b"\0" not in encoded else f"%{hashlib.sha256(encoded).hexdigest()}"
