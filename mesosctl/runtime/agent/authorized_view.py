@@ -57,8 +57,8 @@ def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
 
 def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
     # The result is None if no executor has this container.
-    owners = agent.registry.find_container(executor.container_id)
-    return owners is not None and permit.allows("view_containers", user_of(*owners))
+    framework_and_executor = agent.registry.find_container(executor.container_id)
+    return framework_and_executor is not None and permit.allows("view_containers", user_of(*framework_and_executor))
 
 
 def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
@@ -108,8 +108,8 @@ def check_container_action(
     if caller and caller.container_id:
         if caller.container_id != root.value:
             raise Refusal(403, "403 Forbidden.")
-    elif owners := agent.registry.find_container(root.value):
-        permit.require(action, [user_of(*owners)])
+    elif framework_and_executor := agent.registry.find_container(root.value):
+        permit.require(action, [user_of(*framework_and_executor)])
     elif standalone_action and not container_id.parent:
         permit.require(standalone_action)
     else:
@@ -147,10 +147,10 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     may choose any user. Any other choice needs permission from the ACLs: they must have rules for the action
     `run_tasks`, and must allow the framework to run tasks as `user`.
     """
-    running = agent.registry.find_container(root_of(container_id).value)
-    if running is None or container_id.parent is None:
+    framework_and_executor = agent.registry.find_container(root_of(container_id).value)
+    if framework_and_executor is None or container_id.parent is None:
         raise Refusal(403, "An executor may only launch containers within its own")
-    framework, executor = running
+    framework, executor = framework_and_executor
     if runs_in_docker(executor.info.container):
         raise Refusal(403, "An executor in a Docker container may not launch containers: they would run on the host")
 
