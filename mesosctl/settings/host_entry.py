@@ -1,7 +1,8 @@
 """Parses and formats host entries, which describe a host in one word: `[NAME=][USER@]ADDRESS[:PORT]`.
 
-The inventory's lists of hosts consist of such entries, and so do the arguments of `mesosctl init`. Two more forms are
-accepted for ZooKeeper hosts: a comma-separated piece of a zk:// URL, and `HOST:2888:3888` as in zoo.cfg.
+The lists of hosts in the inventory (the cluster's YAML file) consist of such entries, and so do the arguments of
+`mesosctl init`. Two more forms are accepted for ZooKeeper hosts. One is `HOST:2888:3888`, as in zoo.cfg. The other is
+what results from splitting a zk:// URL at its commas: `zk://HOST:2181` or `HOST:2181/mesos`.
 
 A range such as `10.0.0.21-40` stands for several hosts, and `host_range.py` expands it. Invalid text raises the
 exception `Wrong(message, suggestion, expected)`.
@@ -138,10 +139,10 @@ def _is_ipv6(text: str) -> bool:
 
 
 def _parse_name(text: str) -> str:
-    """Parse the NAME of an entry.
+    """Parse the NAME of an entry, which is a host name or an IPv4 address.
 
-    An IPv4 address is accepted as a name. A host that was first listed without a name is named after its address, so
-    the name of an existing host may be an address.
+    An address is accepted because it may be the name of an existing host: a host that is first listed without a name
+    gets its address as its name.
     """
     return _parse_part(form.IP_ADDRESS if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else form.HOST_NAME, text)
 

@@ -28,7 +28,10 @@ So the range must begin the word or follow `=`, `@` or `/`. It must also end the
 
 
 class _Range(NamedTuple):
-    """A parsed range: a number for each host, and functions that turn such numbers back into text."""
+    """A parsed range: a number for each host, and functions that turn such numbers back into text.
+
+    In a range of addresses, a host's number is its whole IPv4 address as an integer.
+    """
 
     numbers: range
     format_host: Callable[[int], str]

@@ -1,8 +1,9 @@
 """The basic *kinds*, or types, of values in an inventory: text, numbers, booleans, choices, lists and mappings.
 
-Each key of the inventory is declared with a kind. The kind reads and validates the key's YAML node, and provides the
-key's JSON Schema. It reports a mistake with `reader.error`, passing the node's line and column (`node.mark`).
-`reader.error` returns the placeholder `INVALID`, which the kind returns instead of a value.
+The inventory is the YAML file that describes a cluster, and each of its keys is declared with a kind. The kind reads
+and validates the key's YAML node, and provides the key's JSON Schema. For an invalid value, the kind calls
+`reader.error` with the node or with the node's position (`node.mark`). That call records the error and returns the
+placeholder `INVALID`, and the kind returns the placeholder instead of a value.
 
 The YAML parser leaves every scalar as text, and only the kind interprets that text. So YAML's own conversions (`no` to
 false, `1:30` to 90, `010` to 8) never apply.
@@ -235,9 +236,9 @@ class Either(ScalarKind):
 class ListOf(Kind):
     """A list of values, read into a tuple. Duplicates are dropped with a warning.
 
-    The list may also be written as text, such as `docker,mesos`, which is split at commas and spaces. Set
-    `items_are_phrases` if an item may itself contain commas or spaces. Text is then not split, and counts as one item.
-    Secrets are never split.
+    The list may also be written as a single text, such as `docker,mesos`, which is split at commas and spaces. Set
+    `items_are_phrases` if an item may itself contain commas or spaces. With that option, a single text is read as one
+    item. Secrets are never split.
     """
 
     def __init__(self, item: Kind, *, minimum: int = 0, example: str = "", items_are_phrases: bool = False) -> None:
@@ -301,8 +302,9 @@ class MapOf(Kind):
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         """Return the valid entries. Invalid entries are reported, and left out.
 
-        If any entry is invalid, the wildcard path `(*path, ANY)` is marked as invalid too. A later check that needs all
-        entries of the mapping sees that mark and reports nothing, so one mistake causes only one message.
+        A mapping with an invalid entry is therefore incomplete. This is recorded by invalidating the wildcard path
+        `(*path, ANY)`. Later checks that need all entries of the mapping then report nothing, so one mistake causes
+        only one message.
         """
         if isinstance(node, nodes.Scalar) and node.null:
             return MappingProxyType({})
@@ -315,6 +317,7 @@ class MapOf(Kind):
             if name is INVALID:
                 reader.invalidate((*path, ANY))
                 continue
+            # Reading a name may normalise it, so two different YAML keys can result in the same name.
             if name in values:
                 reader.error(key, f"`{name}` is given twice under different names")
                 continue

@@ -134,10 +134,10 @@ class _KeyTracker:
         """Whether the previous line of a diff looked like part of a key, although no BEGIN line came before it."""
 
     def mask_line(self, line: str) -> tuple[str, bool]:
-        """Return the line with any key in it hidden, and the flag `lacks_begin`.
+        """Return a pair: the line with any private key hidden, and a boolean that callers name `lacks_begin`.
 
-        `lacks_begin` is true if this is a key's END line, and no BEGIN line was seen. The key's body in the earlier
-        lines was then not recognised, so the caller should hide those lines if it still can.
+        `lacks_begin` is true if this is a key's END line, but no BEGIN line was seen. In that case the key's body has
+        passed unhidden in the earlier lines, so the caller should hide those lines if it still can.
         """
         markers = list(MARKER.finditer(line))
         if not markers:
@@ -162,7 +162,7 @@ class _KeyTracker:
                 lacks_begin = ends_key and not line[: marker.start()].strip("-+ \t>")
             self._block_type = "" if is_end else block_type
 
-        # Whatever precedes the first marker is taken for a diff's sign.
+        # If any text precedes the first marker, assume that it is a diff's sign.
         self._has_diff_signs = self._diff or markers[0].start() > 0
         self._non_key_lines, self._is_in_unmarked_key = 0, False
         return shown + self._mask_part(line[position:], precedes_key_end=False), lacks_begin
@@ -203,7 +203,7 @@ class _HasUsername(Protocol):
 
 
 class MaskedCluster(HasSecrets, Protocol):
-    """What `Mask` needs of a cluster: its secrets, and the user name that is written next to the proxy's password."""
+    """What `Mask` needs to know about a cluster: its secrets, and the user name for its HTTP proxy."""
 
     @property
     def proxy(self) -> _HasUsername: ...
@@ -212,8 +212,8 @@ class MaskedCluster(HasSecrets, Protocol):
 class Mask:
     """A callable that returns a text with the secrets of a cluster hidden.
 
-    It hides each known secret, in every encoding that a generated file may use. It also hides values in places where
-    files usually have secrets, because a diff shows a file's former secrets too, and those are not known.
+    It hides each known secret, in every encoding that a generated file may use. It also hides any value that follows a
+    word such as `password=`. That is needed because a diff also shows a file's former secrets, which are not known.
 
     A host's output arrives one line at a time, in that host's own thread. Only the BEGIN line shows that a private key
     follows. So each thread remembers between calls whether its output is inside a key.
@@ -225,7 +225,8 @@ class Mask:
         }
         self._spellings = Substrings(spellings)
 
-        # socat's credentials file contains only `user:password`, so a password there is recognised by the user name.
+        # The proxy's credentials are also written to a file for socat, as a bare `user:password`. In that file, only
+        # the user name shows that a password follows.
         user = re.escape(cluster.proxy.username or "")
         self._user_and_password = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
 
@@ -267,7 +268,7 @@ class Mask:
 def _list_spellings(cluster: MaskedCluster, value: str) -> set[str]:
     """Return the spellings that a secret may have in a file: plain, and escaped for URLs, XML, JSON or a shell.
 
-    Some files, such as systemd units, need `%` doubled, so those spellings are included. So is the base64 of
+    The result includes spellings with `%` doubled, as in systemd units. It also includes the base64 of
     `PROXY_USER:secret`, as HTTP Basic authentication sends it.
     """
     url_encoded = quote(value, safe="")

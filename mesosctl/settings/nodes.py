@@ -58,6 +58,7 @@ def split_words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
     """
     start, end = scalar.mark, scalar.end
     quote_width = 0 if scalar.plain else 1
+    # The scalar is written without escapes if its width in the file equals the length of its text plus its quotes.
     is_verbatim = start.line == end.line and end.column - start.column == len(scalar.text) + 2 * quote_width
 
     for word in re.finditer(rf"[^{separators}\s]+", scalar.text):

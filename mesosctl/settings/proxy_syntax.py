@@ -1,8 +1,8 @@
-"""Expands the short forms of the inventory's section `proxy` into the keys of `mesosctl.model.proxy`.
+"""Expands the short forms of the section `proxy` in the inventory, the YAML file that describes a cluster.
 
 People copy the values of http_proxy and no_proxy from their shell, so the inventory accepts both values unchanged. The
 value of http_proxy is a single URL, which may contain credentials. The value of no_proxy is one text that mixes hosts,
-domains and networks.
+domains and networks. This module converts both into the separate keys that `mesosctl.model.proxy` declares.
 
 The functions work on parsed YAML nodes. A node's `mark` is its position in the file, for error messages.
 """
@@ -79,9 +79,9 @@ def _create_mapping(mark: nodes.Mark, values: dict[str, nodes.Node]) -> nodes.Ma
 def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
     """Normalise the values that were read from the section `proxy`, in place.
 
-    The values of `http`, `https` and `ftp` are parsed addresses, which may include credentials. Each is replaced by its
-    plain URL, and the credentials are moved to `username` and `password`. From the PEM text in `ca`, only the
-    certificates are kept.
+    The values of `http`, `https` and `ftp` are parsed addresses, which may include credentials. Each address is
+    replaced by a URL without credentials, and the credentials are moved to `username` and `password`. The PEM text in
+    `ca` is reduced to its certificates.
 
     `path` is the section's place in the inventory, and `reader` collects the errors and warnings.
     """
@@ -100,8 +100,8 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
             )
 
     if "password" in values and "username" not in values:
-        # An invalid username is left out of `values`, and has been reported already. Listing its path in `involved`
-        # suppresses this second error in that case.
+        # The username may be missing from `values` only because it was invalid, and has been reported already.
+        # `involved` prevents a second error in that case: nothing is reported if one of its paths is invalid.
         reader.report_at_path(
             (*path, "password"), "a proxy password without a username", involved=((*path, "username"),)
         )
@@ -110,9 +110,10 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
 
 
 def _check_is_unset(values: dict[str, Any], key: str, value: str, key_path: KeyPath, reader: SettingsReader) -> bool:
-    """Return whether `key` is still missing from `values`.
+    """Return whether `key` ("username" or "password") is still missing from `values`.
 
-    If `values[key]` exists and differs from `value`, also report an error at `key_path`.
+    All proxies must use the same credentials. So if `values[key]` exists and differs from `value`, also report an error
+    at `key_path`.
     """
     existing = values.get(key)
     if isinstance(existing, Secret):

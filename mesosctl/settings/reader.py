@@ -1,5 +1,7 @@
 """The `SettingsReader`, which collects errors, warnings and the position of every key while an inventory is read.
 
+The inventory is the YAML file that describes a cluster. A "problem" is an error or a warning about that file.
+
 Some checks run only after the whole inventory has been read. They identify a wrong value by its *path*, such as
 `("zookeeper", "client_port")`, and the reader looks up where that key is written in the file.
 
@@ -33,7 +35,7 @@ INVALID: Final = Invalid()
 class RawProblem:
     """An error or a warning, with its line and column (`mark`).
 
-    The file's name and the text of the line are added later, which makes it an `InventoryProblem`.
+    Before it is printed, it is converted to an `InventoryProblem`, which adds the file's name and the text of the line.
     """
 
     severity: Severity
@@ -74,12 +76,13 @@ class SettingsReader:
         self.uses_proxy = uses_proxy
         """Whether the command uses the proxy's password. If not, that password may lack a value."""
         self.copies_secrets = copies_secrets
-        """Whether the command copies secrets, such as a registry's password, to hosts. If not, they may lack a
-        value.
+        """Whether the command copies secrets, such as a registry's password, to hosts.
+
+        If not, such secrets may lack a value.
         """
 
         self.findings: dict[RawProblem, None] = {}
-        """The problems in the order in which they were reported. The dict serves as an ordered set."""
+        """The problems, in the order in which they were reported. The dict serves as an ordered set."""
         self.hidden: dict[int, int] = {}
         """For each line with a secret, the column from which the line must not be shown."""
         self.files: dict[Path, None] = {}
@@ -131,7 +134,9 @@ class SettingsReader:
         self.findings[RawProblem(Severity.WARNING, mark, message, expected, suggestion)] = None
 
     def hide_rest_of_line(self, mark: Mark) -> None:
-        """Hide a line from this position on whenever a message quotes the line, because it contains a secret."""
+        """Remember that a secret begins at this position. Messages that quote the line will hide the rest of the
+        line.
+        """
         self.hidden[mark.line] = min(mark.column, self.hidden.get(mark.line, mark.column))
 
     def invalidate(self, path: KeyPath) -> None:

@@ -1,12 +1,12 @@
 """Reads the secrets of an inventory, and resolves the paths of the files that the inventory refers to.
 
-An inventory normally has only a *reference* to a secret: `env:NAME` or `file:PATH`. Only this module resolves
-references. No message from this module contains a secret's value. Messages quote the inventory's line, so
-`reader.hide_rest_of_line` is called wherever a line may have a secret.
+The inventory is the YAML file that describes a cluster. It normally has only a *reference* to a secret: `env:NAME` or
+`file:PATH`. Only this module resolves references. Its error messages never contain a secret's value. But they quote the
+inventory's line, so `reader.hide_rest_of_line` is called wherever a line may have a secret.
 
-A *kind* is an object that reads one type of value from a YAML node. If the value is invalid, the kind reports that with
-`reader.error`, and returns that call's result, a placeholder. Not every command needs every secret, so the subclasses
-of `SecretKind` differ in when a missing value is an error.
+A *kind* is an object that reads one type of value from a YAML node. For an invalid value, a kind ends with `return
+reader.error(…)`, which records the error and returns a placeholder. Not every command needs every secret, so the
+subclasses of `SecretKind` differ in when a missing value is an error.
 """
 
 from __future__ import annotations
@@ -210,8 +210,8 @@ def read_secret_reference(reference: str, *, option: str | None = None) -> Secre
 def resolve_path(text: str, folder: Path) -> Path:
     """Return the file that a path in the inventory refers to. A relative path starts at `folder`.
 
-    `~` is the home directory. `${NAME:-DEFAULT}` is the environment variable NAME, or DEFAULT if the variable is not
-    set.
+    `~` is the home directory. `${NAME:-DEFAULT}` is the environment variable NAME, or DEFAULT if the variable is unset
+    or empty.
     """
     text = _VARIABLE_WITH_DEFAULT.sub(lambda variable: os.environ.get(variable[1]) or variable[2], text)
     try:
@@ -232,9 +232,9 @@ def register_file(text: str, reader: SettingsReader) -> Path:
 
 
 class HasSecrets(Protocol):
-    """A cluster, as far as it is needed to list its secrets.
+    """The part of a cluster's interface that lists its secrets.
 
-    The real class is in `mesosctl.model`. That package imports this one, so the class cannot be imported here.
+    The real class is in `mesosctl.model`. Importing it here would create an import cycle.
     """
 
     def list_secrets(self) -> list[Secret]: ...

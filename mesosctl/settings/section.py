@@ -1,8 +1,9 @@
 """Reads a YAML mapping with known keys, such as the inventory's `zookeeper:` section, into a dataclass.
 
-The classes here are "kinds". A kind reads one type of value from a YAML node, and provides the JSON Schema for that
-value. If the value is wrong, the kind's `read` reports an error to the `SettingsReader` and returns `INVALID`. A node's
-`mark` is its position in the file, and `path` is the list of keys that lead to the node.
+The inventory is the YAML file that describes a cluster. The classes here are "kinds". A kind reads one type of value
+from a YAML node, and provides the JSON Schema for that value. If the value is wrong, the kind's `read` reports an error
+to the `SettingsReader` and returns `INVALID`. A node's `mark` is its position in the file, and `path` is the list of
+keys that lead to the node.
 
 The keys of a section are declared on the fields of its dataclass (see `mesosctl.settings.fields`).
 """
@@ -62,7 +63,8 @@ class Section(Kind):
         for word, (word_node, value_node) in node.entries.items():
             key = self._keys_by_name_or_synonym.get(word)
             if key is None:
-                # The key that was probably meant counts as present, so that one typo causes one message.
+                # Treat the key that was probably meant as present but invalid. Otherwise the typo would cause a second
+                # error, about a missing key.
                 intended_key = self._report_unknown_key(word, word_node, value_node, path, reader)
                 spellings.setdefault(intended_key, word)
                 reader.invalidate((*path, intended_key))
@@ -199,10 +201,10 @@ class Abbreviated(Section):
 
 
 class Variants(Kind):
-    """A value that is either one of several words, or one of several sections.
+    """A value that is either one of several words, or a mapping in one of several forms.
 
-    Each section is identified by the first key that it declares. The sections are tried in order, and a mapping is read
-    by the first section whose identifying key is present.
+    Each form is a `Section`, and is recognised by the first key that this section declares. The sections are tried in
+    order, until one is found whose first key is in the mapping.
     """
 
     def __init__(self, words: Choice, *sections: Section) -> None:

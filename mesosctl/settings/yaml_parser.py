@@ -146,8 +146,9 @@ class _Builder:
         self.can_continue = False
 
     def _refuse_tag(self, event: Any, mark: Mark) -> None:
-        """Report an error if the event has a tag. The tags `!` and `!!str` are allowed, because they only mean
-        "text".
+        """Report an error if the event has a YAML tag.
+
+        The tags `!` and `!!str` are allowed, because they only mean "text".
         """
         if event.tag not in (None, "!", "tag:yaml.org,2002:str"):
             self._complain(mark, "YAML tags (`!…`) are not supported")
@@ -212,8 +213,8 @@ class _Builder:
     def _apply_merges(self, node: Mapping, merges: list[Node]) -> None:
         """Copy the entries of the mappings that `<<` refers to into `node`.
 
-        A key that `node` already has is not overwritten. So its own keys take precedence, and an earlier mapping in the
-        list takes precedence over a later mapping.
+        A key that `node` already has is not overwritten. So the keys of `node` itself take precedence. In a list such
+        as `<<: [*one, *two]`, the earlier mapping takes precedence.
         """
         for merge in merges:
             sources = merge.items if isinstance(merge, Sequence) else [merge]
