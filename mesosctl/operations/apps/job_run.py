@@ -66,7 +66,8 @@ RunEvent = RunStarted | RunRemark | RunStopped
 class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     """Runs a job once, and returns the run's status.
 
-    A failed run is returned like any other, and raises no error. Ctrl-C stops the run.
+    `plan` only reads, and `apply` starts the run. A failed run raises no error: its status shows the failure. Ctrl-C
+    stops the run.
     """
 
     job: str | OneOffTask
@@ -78,10 +79,13 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
         jobs = JobClient(connection.marathon)
         if isinstance(self.job, str):
+            # Raise an error if the job needs a Docker image but the cluster has no Docker. The check expects app
+            # definitions, so the job's `run` section is passed in place of an app's `container`.
             connection.refuse_images_without_docker([{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job)
 
-        # A user who may deploy only to certain groups of apps must create the job in one of them, `deploy_group()`.
+        # Some users may deploy only to certain groups of apps. For such a user, `deploy_group()` returns a permitted
+        # group in which to create the job.
         task = self.job
         job = define_one_off_job(
             cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group()

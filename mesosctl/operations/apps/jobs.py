@@ -70,6 +70,8 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     def plan(self, connection: ClusterConnection) -> JobsPlan:
         """Have Marathon check the definitions, and compare them with the stored jobs."""
         jobs = JobClient(connection.marathon)
+        # Raise an error if a job needs a Docker image but the cluster has no Docker. The check expects app definitions,
+        # so each job's `run` section is passed in place of an app's `container`.
         connection.refuse_images_without_docker(
             {"id": job.id, "container": job.body["run"]} for job in self.definitions
         )
@@ -105,8 +107,8 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     def _compare_jobs(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
         """Return the change for each definition, or raise one InvalidDefinition that lists all the invalid definitions.
 
-        Normally the verdict has already refused invalid definitions. They get this far only with mesosctl's Marathon
-        before version 0.4, which cannot compute a verdict.
+        Normally the verdict has already refused invalid definitions. But the Marathon that mesosctl shipped before
+        mesosctl 0.4 cannot compute a verdict, so its errors only appear here.
         """
         changes, problems = [], []
         for definition in self.definitions:
@@ -158,8 +160,8 @@ class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemo
 def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
     """Return whether a job is created, updated or unchanged, with the diff of an update.
 
-    The new definition first goes through a dry run, in which Marathon fills in the defaults. The stored job has those
-    defaults too, so the two can be compared without knowing the defaults here.
+    The stored job has Marathon's default values filled in. To make the new definition comparable, `preview_put` has
+    Marathon fill in the same defaults, without storing anything.
     """
     after = _extract_definition(jobs.preview_put(definition.body, exists=stored is not None))
     if stored is None:
@@ -173,8 +175,9 @@ def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | No
 def _downgrade_mistakes_of_unchanged_jobs(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
     """Return the verdict with the mistakes in unchanged jobs turned into warnings.
 
-    A mistake that Marathon has already stored should not stop the command. Current versions of mesosctl's Marathon
-    apply that rule themselves. For versions before 0.4, the verdict is computed locally, and treats every job as new.
+    A mistake in a job that is already stored should not stop the command. The current Marathon applies that rule
+    itself. For the Marathon of mesosctl before 0.4, the verdict is computed locally and treats every job as new, so the
+    rule is applied here.
     """
     unchanged = {change.id for change in changes if change.kind == "none"}
     return msgspec.structs.replace(

@@ -100,8 +100,9 @@ class AppsPlan(MarathonPlan):
     changes: tuple[SpecChange, ...] = ()
     verdict: Verdict = Verdict()
     accepted: tuple[str, ...] = ()
-    """The codes given to `--accept`. Each code overrides a likely mistake in a definition, which would stop the
-    command.
+    """The codes given to `--accept`.
+
+    A likely mistake in a definition stops the command, unless the mistake's code is listed here.
     """
     replaced: tuple[deployments.RunningDeployment, ...] = ()
     """The deployments in progress that this operation overrides."""
@@ -126,9 +127,9 @@ def add_verdict(
 ) -> AnyPlan:
     """Ask Marathon for a dry run of `change`, and return the plan with the resulting verdict.
 
-    If the verdict forbids the change, the plan's `refusal` is set to the error that will stop the command. `command` is
-    the user's command, `accepted` has the codes given with `--accept`, and `sources` maps each id to the file that
-    defines it.
+    If the verdict forbids the change, the plan's `refusal` is set to the error that will stop the command. The other
+    arguments shape that error. `command` is the user's command, and `accepted` has the codes given with `--accept`.
+    `sources` maps the id of each app or pod to the file with its definition.
     """
     verdict = admission.fetch_verdict(connection, change)
     return replace(
@@ -145,7 +146,7 @@ def find_losses(
 ) -> DestructionLosses:
     """Return the tasks and volumes that are lost if the apps and pods in `doomed` are destroyed.
 
-    If `groups` are given, the agents are searched for everything in these groups instead.
+    If whole `groups` are destroyed, return all tasks and volumes that the agents have for these groups.
     """
     with_volumes = tuple(spec["id"] for spec in doomed if specs.has_volumes(spec))
     if not connection.cluster:

@@ -77,9 +77,10 @@ class AppsRelease:
         self._rolls_back = rolls_back
 
         self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
-        # `plan.verdict` is the result of Marathon's dry run. Some of its warnings are repeated in the final report:
-        # fields in the user's files that Marathon ignores, and risks to data. The verdict also shows which apps ask for
-        # a URL that the cluster cannot serve. Such a URL does not fail the release.
+        # `plan.verdict` is the result of Marathon's dry run. The final report repeats two kinds of its warnings: fields
+        # in the user's files that Marathon ignores ("lost fields"), and risks to data. The verdict also shows which
+        # apps ask for a URL that the cluster cannot serve. The user has accepted that, so such a URL does not fail the
+        # release.
         self._lost_fields = list_lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
             connection,
@@ -112,17 +113,19 @@ class AppsRelease:
             raise
 
     def await_unchanged(self, reached: Reached, *, reports_working_apps: bool = False) -> None:
-        """Wait for the apps that the release left unchanged, if they are not working yet, and report them.
+        """Wait for the unchanged apps that are not working yet, and report them.
 
-        An app that matches its file may still be deploying or broken, if an earlier command failed and was not rolled
+        An app can match its file and still be deploying or broken, if an earlier command failed and was not rolled
         back. With `reports_working_apps`, the apps that already work are reported too. `reached` is the state that the
         reports announce, such as "ready".
         """
         unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
+        # An app with lost fields is reported even if it works, so that the user sees the warning.
         always_reported = unchanged.keys() if reports_working_apps else {lost.id for lost in self._lost_fields}
 
-        # An app does not work yet if one of its URLs is not served. The judgement, which is the tracker's detector of
-        # failures, knows which URLs count. The `WaitGoal` adds the URLs that the load balancer has yet to pick up.
+        # An app does not work yet if one of its URLs is not served. The failure detector lists the unserved URLs that
+        # matter. `goal.list_awaited_urls` returns those URLs, plus any URLs that the load balancer has not picked up
+        # yet.
         judgement = self.tracker.make_lenient_judgement(unchanged)
         goal = WaitGoal(unserved=judgement.list_blocking_urls)
 
@@ -149,8 +152,8 @@ class AppsRelease:
     def _roll_back_on_refusal(self) -> Iterator[None]:
         """Roll back what has been sent so far, if Marathon refuses a request in the `with` block.
 
-        Marathon may refuse a request that passed the dry run, if someone else has changed something since. If the
-        connection fails, so that Marathon may or may not have received the request, nothing is rolled back.
+        Marathon may refuse a request that passed the dry run, if someone else has changed something since. A failed
+        connection is different: Marathon may or may not have received the request, so nothing is rolled back.
         """
         try:
             yield
@@ -178,7 +181,7 @@ class AppsRelease:
 
         sent_ids = {change.id for _, changes in self._requests.sent for change in changes}
         sent = [change for change in self._plan.released if change.id in sent_ids]
-        # New code must keep running for a while before the release counts as a success.
+        # A definition that has never run must keep running for `stable` seconds before the release counts as a success.
         stable_seconds = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
 
         try:
@@ -239,15 +242,17 @@ class AppsRelease:
         return _ROLLBACK_RESULT_TEXTS[result]
 
     def _await_rollback(self) -> tuple[AppReport, ...]:
-        """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the apps that
-        remain.
+        """Wait until the rollback has finished, and return reports on the apps that still exist.
+
+        The rollback has finished when the restored and suspended apps have settled, and the destroyed apps are gone.
         """
         rollback_results, rollback_deployments = self._requests.results, self._requests.undo_deployments
         reports: tuple[AppReport, ...] = ()
         if remaining := [
             id for id in rollback_results if rollback_results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)
         ]:
-            # The judgement ends the wait early if the old definitions fail too. It does not require open ports.
+            # The failure detector ends the wait early if the old definitions fail too. It is "lenient" in that it does
+            # not require open ports.
             judgement = self.tracker.make_lenient_judgement(
                 {change.id: change.before for change in self._plan.released}
             )
@@ -279,6 +284,8 @@ class AppsRelease:
 
     def _suggest_next_steps(self) -> str:
         """Return advice on how to follow or undo a release that this command leaves in place."""
+        # An unfinished deployment can be cancelled. After it has finished, each updated app must be rolled back
+        # separately. If the last poll of Marathon saw no app, assume that the deployment is unfinished.
         last_poll = self.tracker.last
         has_unfinished_deployment = last_poll.steps > 0
         has_seen_no_app = not last_poll.apps
@@ -311,9 +318,7 @@ def make_failed_rollback_error(
 
 
 def _is_unsettled(app: AppState) -> bool:
-    """Return whether an app is deploying, crashing or not ready, or does not listen on the port behind its virtual
-    IP.
-    """
+    """Return whether an app is deploying, crashing or not ready, or has a closed port behind its virtual IP."""
     has_dead_vip = app.diagnosis and app.diagnosis.cause == PORT_CLOSED
     return bool(app.deployments or app.crash_loop or not app.ready or has_dead_vip)
 

@@ -50,13 +50,15 @@ class ReleasePlan(AppsPlan):
     waves: tuple[tuple[SpecChange, ...], ...] = ()
     """The changes in the order in which they are sent. Each wave must be ready before the next wave is sent."""
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """For each app that is not restarted, the names of the changed secrets whose old values its instances still use."""
+    """The names of the changed secrets whose old values are still in use, by the id of the app that is not
+    restarted.
+    """
     secret_undo: SecretUndo = SecretUndo()
     """The changed secrets that the restarted apps will get. If the release fails, these secrets may be the cause."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The hostnames of the agents on which an app or pod must start, by id.
 
-    `mesosctl volume restore` has put the data for its volumes on these agents.
+    `mesosctl volume restore` has put the data for the app's volumes on these agents.
     """
 
     @property
@@ -66,10 +68,13 @@ class ReleasePlan(AppsPlan):
 
 
 class DesiredTree:
-    """The definitions in the user's files, together with the definitions that Marathon has stored (`present`).
+    """The definitions in the user's files, together with the definitions that Marathon has stored.
 
-    A "member" is a single app, pod or group, at any depth of nesting. The constructor raises UsageError if an id is
-    defined twice. It raises RefusedError if an id would change its kind, for example from an app to a pod.
+    A file may define a group with further apps, pods and groups inside. Each of these, at any depth, is a "member".
+    `members` lists the members in the files, and `present` has Marathon's members by id.
+
+    The constructor raises UsageError if an id is defined twice. It raises RefusedError if an id would change its kind,
+    for example from an app to a pod.
     """
 
     def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
@@ -92,10 +97,9 @@ class DesiredTree:
                 yield GroupChange(id=group.id, before=before, after=after)
 
     def _refuse_conflict(self, member: Definition) -> None:
-        """Raise RefusedError if the member's id already belongs to another kind, such as an app when the member is a
-        pod.
+        """Raise RefusedError if the member's id, or the id of a group above it, is already used by another kind.
 
-        Likewise, none of the groups above the member may have the id of an app or a pod.
+        For example, the pod `/shop/web` is refused if `/shop/web` is an app, and also if `/shop` is an app.
         """
         id, kind = member.id, member.kind
         while id != "/":
@@ -149,8 +153,9 @@ def complete_plan(
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
-    # `mesosctl volume restore` leaves an app's data in an agent's trash, where it waits until the app starts there. It
-    # is a mistake if a new app would start without that data, for example on another agent.
+    # `mesosctl volume restore` puts an app's data into the "trash", an agent's folder for data that no volume uses. The
+    # data waits there until the app starts on that agent. Report a mistake if a new app would start without its data,
+    # for example on another agent.
     trashed = TrashedData.fetch(connection, plan.released, accepted)
     verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.find_mistakes()))
     plan = replace(
@@ -201,8 +206,8 @@ def _clear_unsent_consequences(verdict: Verdict, unchanged: Sequence[SpecChange]
 def _select_groups_to_check(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
     """Yield the definitions of the groups that Marathon's dry run must check.
 
-    A group is left out if it needs no request and has no fields besides its id, its subgroups and its dependencies. The
-    dry run would otherwise check the user's permissions for a group that is not changed.
+    A group is left out if it needs no request and has no fields besides its id, its subgroups and its dependencies.
+    Nothing about such a group changes, but the dry run would still demand permission to change it.
     """
     changed = {change.id: change.after for change in changes}
     for group in tree.groups:
@@ -236,8 +241,8 @@ def _split_into_waves(
     """Split changes into waves that are sent one after another, so that dependencies come first.
 
     Marathon respects dependencies only within one deployment. All apps of a wave share a deployment, but each pod gets
-    its own. So only a dependency that involves a pod needs a new wave. `group_dependencies` has the dependencies of
-    each group, by id.
+    its own deployment. So only a dependency that involves a pod needs a new wave. `group_dependencies` has the
+    dependencies of each group, by id.
     """
     # Each edge is (id, the id that it depends on, whether either of the two is a pod).
     edges: list[tuple[str, str, bool]] = []

@@ -7,9 +7,9 @@ several "waves", one after the other.
 
 The best way to roll back is to cancel the deployment, because that keeps the old instances that still run. But
 cancelling also destroys whatever the deployment created, including persistent volumes. A new app or pod with volumes is
-therefore created in advance, with zero instances. Whoever cancels the real deployment then only returns the app to zero
-instances, and the app is "suspended". The zero-instance definition has a label that tells the next release to start the
-app again.
+therefore created in two steps. `prepare` creates it with zero instances, and the release's deployment then only scales
+it up. Cancelling that deployment returns the app to zero instances, and keeps its volumes. The app is then "suspended",
+and has a label that tells the next release to start it again.
 """
 
 from __future__ import annotations
@@ -59,8 +59,9 @@ class ReleaseRequests:
         self._prepared: set[str] = set()
         """The ids of the apps and pods that `prepare` has created with zero instances."""
         self._with_restored_data: set[str] = set()
-        """The ids of the apps and pods whose volumes may have received restored data. A rollback must not destroy
-        them.
+        """The ids of the apps and pods whose volumes may have received data from `mesosctl volume restore`.
+
+        A rollback must not destroy these apps and pods.
         """
         self.sent: list[Sent] = []
         self.results: dict[str, RollbackResult] = {}
@@ -76,15 +77,17 @@ class ReleaseRequests:
     def prepare(self) -> None:
         """Send the requests that must precede the deployments.
 
-        Set the dependencies of groups, and create the new apps and pods that have volumes, with zero instances.
-        `plan.places` lists the agents on which `mesosctl volume restore` has put data for an app. Reserve that app's
-        volumes on those agents.
+        First set the dependencies of groups. Then create the new apps and pods that have volumes, with zero instances.
+        Finally, reserve volumes on the agents where `mesosctl volume restore` has put an app's data. `plan.places`
+        lists those agents by app id.
         """
         for group in self._plan.groups:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
             self._changed_groups.append(group)
 
         for change in self._plan.select_changes(ChangeKind.CREATE):
+            # `app run` (`creates_only`) does not roll back a failed deployment, so it creates an app in advance only if
+            # the app has restored data.
             starts_with_volumes = specs.has_volumes(change.after) and specs.instances_of(change.after)
             if change.id in self._plan.places or (starts_with_volumes and not self._creates_only):
                 self._create_suspended(change)
@@ -166,8 +169,9 @@ class ReleaseRequests:
         Returns False if the deployment has already finished, or if cancelling it would give up persistent volumes.
         """
         results = {change.id: _choose_rollback_result(change) for change in changes}
-        # Cancelling destroys the apps that the deployment itself has created, and removes the volumes that it has
-        # added.
+        # Cancelling destroys the apps that the deployment itself has created, and removes the volumes that the
+        # deployment has added. So do not cancel if an existing app got its first volumes (KEPT), or if a new app with
+        # volumes was not created in advance.
         created_with_volumes = (
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
@@ -193,14 +197,16 @@ class ReleaseRequests:
         except NotFound:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
 
+        # An existing app gets its previous definition back. A new app has no previous definition, and is suspended
+        # instead.
         rollback_definition = (
             specs.definition_of(change.before) if change.before else specs.suspend_for_rollback(change.after)
         )
         # If the release has added or enlarged volumes, keep them as they are now.
         rollback_definition = add_kept_volumes(self._marathon, rollback_definition, present)
 
-        # Do not overwrite a change that was made after our deployment. Such a change is either someone else's, or an
-        # earlier attempt at this same rollback.
+        # Do not overwrite a change that was made after our deployment. Either someone else made that change, or an
+        # earlier attempt at this same rollback made it.
         has_other_version = present.get("version") != deployment.version
         if has_other_version and list_differences(change.after, present, whole=True):
             is_already_undone = result is not RollbackResult.DESTROYED and _is_rolled_back(present, rollback_definition)
@@ -231,8 +237,8 @@ def may_have_taken_effect(error: MesosctlError) -> bool:
 def _is_rolled_back(present: Spec, rollback_definition: Spec) -> bool:
     """Return whether the `present` definition already equals the definition that the rollback would send.
 
-    The label that lists kept volumes is ignored, because older versions of Marathon keep volumes without setting the
-    label.
+    A rollback keeps any volumes that the release has added, and lists them in the label KEPT_VOLUMES. That label is
+    ignored here, because older versions of Marathon keep the volumes without setting the label.
     """
     present, rollback_definition = (
         specs.without_labels(present, KEPT_VOLUMES),

@@ -64,8 +64,9 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> RestartPlan:
-        """Find the app or pod and its changed secrets, and add the result of Marathon's dry run (the "verdict") to the
-        plan.
+        """Find the app or pod and its changed secrets, and return the plan.
+
+        The plan includes the "verdict", which is the result of Marathon's dry run of the restart.
         """
         marathon, target = connection.marathon, find_app_or_pod(connection, self.name)
         plan = RestartPlan(
@@ -123,8 +124,8 @@ def _roll_back_restart(
         rollback = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if rollback else {}, secrets=secrets))
         if rollback:
-            # If secrets were involved, the instances must also keep running for `steady` seconds, which shows that the
-            # crashes have stopped. The judgement ends the wait early if the rollback fails too.
+            # If secrets were involved, the instances must also keep running for `options.stable` seconds, to show that
+            # the crashes have stopped. The failure detector ends the wait early if the rollback fails too.
             goal = WaitGoal(steady=tracker.options.stable if secrets else 0.0)
             judgement = tracker.make_lenient_judgement({change.id: change.before})
             tracker.watch([change.id], [rollback], f"roll back {change.id}", goal, judgement=judgement)
@@ -133,6 +134,8 @@ def _roll_back_restart(
         return make_failed_rollback_error(connection, cause, error, [secret.text for secret in secrets])
 
     if rollback:
+        # The rollback is complete if each changed secret got its old value back, or was deliberately left at its new
+        # value.
         is_complete = all(secret.fate in (SecretFate.RESTORED, SecretFate.KEPT) for secret in secrets)
         tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.make_rollback_reports()))
         result = f"{change.id} is rolled back: {tracker.last.apps[change.id].summary}"
@@ -149,8 +152,8 @@ def _has_new_instance_run(app: AppState | None) -> bool:
     """
     if app is None or app.diagnosis is None:
         return False
-    # `failing.current` is true if the new configuration crashes, and not only an old one. The cause "launch" means that
-    # the task failed before its program started.
+    # `failing` describes a series of crashes. `failing.current` is true if the crashing instances have the new
+    # configuration. The cause "launch" means that the task failed before its program started.
     failing = app.diagnosis.failing
     has_crashed = bool(failing and failing.current) and app.diagnosis.cause != "launch"
     return has_crashed or app.diagnosis.instances.running > 0
@@ -159,10 +162,11 @@ def _has_new_instance_run(app: AppState | None) -> bool:
 def _cancel_or_restart(
     marathon: MarathonClient, change: SpecChange, restart: Deployment, secrets: Sequence[SecretRollback]
 ) -> Deployment | None:
-    """Cancel the restart's deployment, which keeps the previous instances that still run.
+    """Return a new deployment that undoes the restart, or None if the restart cannot be undone.
 
-    If the deployment has already finished, it cannot be cancelled. In that case restart the app again, but only if a
-    secret has been rolled back. Returns the deployment that undoes the restart, or None if there is nothing to do.
+    If possible, cancel the restart's deployment, because that keeps the previous instances that still run. A finished
+    deployment cannot be cancelled. In that case restart the app again, but only if a secret has got its previous value
+    back.
     """
     with suppress(NotFound):
         return marathon.cancel(restart.id)

@@ -42,8 +42,9 @@ def await_tasks(
 ) -> None:
     """Poll Marathon until each app has its expected number of running tasks. `tell` is called with progress messages.
 
-    `expected` has the number of tasks by app id. `drained` concerns the instances whose agents are drained, and lists
-    their hosts by app id. If such an instance cannot be placed on another agent, it is reported but not waited for.
+    `expected` has the number of tasks by app id. Some instances were on agents that are now drained, and so accept no
+    tasks. `drained` lists the host of each such instance, by app id. If such an instance fits on no other agent, it is
+    reported but not waited for.
 
     Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if Marathon keeps declining all
     offers.
@@ -86,7 +87,7 @@ def await_tasks(
         is_declined = bool(incomplete_apps) and all(map(_is_declined, incomplete_apps))
         has_timed_out = clock() - started_at > APPS_SECONDS
         if has_timed_out or (is_declined and clock() - changed_at > DECLINED_SECONDS):
-            # Explain the first few apps. `waiting` says why an app's tasks have not been launched.
+            # Explain the first few apps. `app.waiting` says why Marathon has not launched the app's tasks.
             lines = [
                 f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:MAX_LISTED_NAMES]
             ]

@@ -53,14 +53,16 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes given to `--accept`. Each code overrides a likely mistake in a definition, which would stop the
-    command.
+    """The codes given to `--accept`.
+
+    A likely mistake in a definition stops the command, unless the mistake's code is listed here.
     """
 
     def plan(self, connection: ClusterConnection) -> AppRollbackPlan:
-        """Choose the version, decide how to return to it, and add the result of Marathon's dry run (the "verdict").
+        """Choose the version, decide how to return to it, and return the plan.
 
-        Persistent volumes that have been added or enlarged since that version are kept, with a warning.
+        The plan includes the "verdict", which is the result of Marathon's dry run. Persistent volumes that have been
+        added or enlarged since the chosen version are kept, with a warning.
         """
         present = find_app_or_pod(connection, self.name)
         history = VersionHistory(connection.marathon, present)
@@ -72,8 +74,8 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
 
-        # If a deployment of only this app is in progress, it is replaced even without --force, because that deployment
-        # is what the user wants to undo.
+        # A deployment in progress normally blocks a change unless --force is given. But if the deployment affects only
+        # this app, the rollback overrides it anyway, because that deployment is what the user wants to undo.
         running = deployments.list_in_progress(connection.marathon, [change.id])
         own_deployment = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
         deployment_to_cancel = None

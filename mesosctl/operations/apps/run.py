@@ -131,8 +131,9 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
 
 
 def _compare_with_existing(present: Definition, desired: Definition) -> SpecChange:
-    """Return how the `desired` definition differs from the existing app or pod. Fields that `desired` omits are
-    ignored.
+    """Return how the `desired` definition differs from the existing app or pod.
+
+    Fields that `desired` omits are ignored.
     """
     change = compare_specs(present.body, desired.body, whole=False)
     return replace(change, wants_zero_instances=specs.stated_instances(desired.body) == 0)
@@ -153,9 +154,9 @@ def _make_refusal(
 
 def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
     """Yield a line for each difference between a definition and the apps, pods or groups that already exist."""
-    # If the definition is an existing group, each of its apps must exist too. The root group is exempt, because it
-    # always exists. A missing pod is never a conflict: pods are created one by one, so an interrupted command may have
-    # left some pods out.
+    # If the definition is a group that already exists, an app that the stored group lacks is a conflict. The root group
+    # is exempt, because it always exists. A missing pod is never a conflict: pods are created one by one, so an
+    # interrupted command may have left some pods out.
     must_be_complete = definition.id != "/" and definition.id in tree.present
     groups = {group.id: group for group in tree.find_group_changes()}
 
@@ -172,8 +173,9 @@ def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], defin
         else:
             prefix = f"{member.id} " if definition.is_group else ""
             for difference in list_differences(member.body, changes[member.id].before):
-                # `mask_secrets` hides secret values. It marks a hidden value as "(changed)" if the value differs from
-                # the second argument, which is the stored value in both calls.
+                # `difference.now` is the stored value, and `difference.wanted` is the value in the definition.
+                # `mask_secrets(value, old)` hides the secrets in `value`, and marks a secret as "(changed)" if it
+                # differs from the secret in `old`.
                 masked_now = mask_secrets(difference.now, difference.now)
                 masked_desired = mask_secrets(difference.wanted, difference.now)
                 now, desired = format_old_and_new(masked_now, masked_desired)
