@@ -126,8 +126,8 @@ class AppsRelease:
         # An app does not work yet if one of its URLs is not served. The failure detector lists the unserved URLs that
         # matter. `goal.list_awaited_urls` returns those URLs, plus any URLs that the load balancer has not picked up
         # yet.
-        judgement = self.tracker.make_lenient_judgement(unchanged)
-        goal = WaitGoal(unserved=judgement.list_blocking_urls)
+        failure_detector = self.tracker.make_lenient_judgement(unchanged)
+        goal = WaitGoal(unserved=failure_detector.list_blocking_urls)
 
         awaited_apps: dict[str, Spec] = {}
         for id, app in waiting.fetch_app_states(self._connection.marathon, unchanged).items():
@@ -253,11 +253,15 @@ class AppsRelease:
         ]:
             # The failure detector ends the wait early if the old definitions fail too. It is "lenient" in that it does
             # not require open ports.
-            judgement = self.tracker.make_lenient_judgement(
+            failure_detector = self.tracker.make_lenient_judgement(
                 {change.id: change.before for change in self._plan.released}
             )
             self.tracker.watch(
-                remaining, rollback_deployments, f"roll back {', '.join(remaining)}", WaitGoal(), judgement=judgement
+                remaining,
+                rollback_deployments,
+                f"roll back {', '.join(remaining)}",
+                WaitGoal(),
+                judgement=failure_detector,
             )
             reports = self.tracker.make_rollback_reports()
 

@@ -127,8 +127,8 @@ def _roll_back_restart(
             # If secrets were involved, the instances must also keep running for `options.stable` seconds, to show that
             # the crashes have stopped. The failure detector ends the wait early if the rollback fails too.
             goal = WaitGoal(steady=tracker.options.stable if secrets else 0.0)
-            judgement = tracker.make_lenient_judgement({change.id: change.before})
-            tracker.watch([change.id], [rollback], f"roll back {change.id}", goal, judgement=judgement)
+            failure_detector = tracker.make_lenient_judgement({change.id: change.before})
+            tracker.watch([change.id], [rollback], f"roll back {change.id}", goal, judgement=failure_detector)
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
         return make_failed_rollback_error(connection, cause, error, [secret.text for secret in secrets])

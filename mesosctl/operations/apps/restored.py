@@ -84,9 +84,9 @@ def await_tasks(
                         tell(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return
 
-        is_declined = bool(incomplete_apps) and all(map(_is_declined, incomplete_apps))
+        are_all_declined = bool(incomplete_apps) and all(map(_is_declined, incomplete_apps))
         has_timed_out = clock() - started_at > APPS_SECONDS
-        if has_timed_out or (is_declined and clock() - changed_at > DECLINED_SECONDS):
+        if has_timed_out or (are_all_declined and clock() - changed_at > DECLINED_SECONDS):
             # Explain the first few apps. `app.waiting` says why Marathon has not launched the app's tasks.
             lines = [
                 f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:MAX_LISTED_NAMES]
