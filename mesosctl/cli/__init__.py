@@ -110,8 +110,9 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
 }
 """All commands, under the headings of `--help-all`.
 
-Each command has its location, as `module:attribute` below `mesosctl.cli`, and one line of help. The line is a copy of
-the command's own help, so that `--help` need not import the module. A test checks that the two agree.
+Each command has a location and one line of help. The location `local.dev:dev` means the attribute `dev` of the module
+`mesosctl.cli.local.dev`. The line of help is a copy of the command's own help, so that `--help` need not import the
+module. A test checks that the copy matches the original.
 """
 COMMANDS = {name: command for group in GROUPS.values() for name, command in group.items()}
 
@@ -126,12 +127,12 @@ HELP_ALL_KEY = "mesosctl.lists_all"
 """The key in click's `meta` that is set when `--help-all` was given."""
 
 SYNONYMS = {"apply": "bootstrap", "start": "start-cluster", "stop": "stop-cluster"}
-"""Other names for commands, which users of similar tools are likely to type."""
+"""Alternative names for commands. Users of similar tools are likely to type these names."""
 HINTS = {
     "up": "bootstrap installs and configures the hosts, start-cluster starts the services, dev runs a cluster here",
     "destroy": "reset undoes everything on the hosts, app destroy removes an app, lab down removes local hosts",
 }
-"""Words that are not commands, but could mean several. A user who types such a word is shown the explanation."""
+"""An explanation for each ambiguous word that users may type instead of a command."""
 
 DESTRUCTIVE_COMMANDS = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
 """The commands and subcommands that are never suggested as the correction of a typo."""
@@ -155,8 +156,9 @@ class LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command that `args` begins with. Fail with a hint if the command is unknown, or cannot run on this
-        OS.
+        """Find the command that `args` begins with.
+
+        Fail with a hint if the command is unknown, or cannot run on this operating system.
         """
         if args and args[0] in HINTS:
             ctx.fail(f"there is no command {args[0]}: {HINTS[args[0]]}")
@@ -227,7 +229,7 @@ def root() -> None:
     Commands read ./inventory.yaml, or the file in -i or MESOSCTL_INVENTORY.
     """
     context = click.get_current_context()
-    # Editors run `validate` on every save, so it imports as little as it can.
+    # Editors run `validate` on every save, so that command skips the imports below in order to start quickly.
     if context.invoked_subcommand == "validate":
         return
 
@@ -236,8 +238,8 @@ def root() -> None:
     from mesosctl.transport import certificate_ends
     from mesosctl.transport.prompts import share_prompts
 
-    # All other commands end with a warning if a certificate expires soon. `certificate_ends` collects the expiry dates
-    # of the certificates that the command sees, so clear it first.
+    # All other commands end with a warning if a certificate expires soon. The module `certificate_ends` collects the
+    # expiry dates of the certificates that a command sees. Begin with an empty collection.
     certificate_ends.forget()
     context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
     # Prompt for SSH passwords only if somebody is at the terminal. All connections share the typed passwords.
@@ -250,7 +252,7 @@ def reduce_garbage_collection() -> None:
     Call this before importing a command, because most objects are created during that import.
     """
     gc.set_threshold(GC_THRESHOLD)
-    # Otherwise Python searches all classes and modules for garbage when it exits.
+    # At exit, Python searches all classes and modules for garbage. Freezing them first skips that search.
     atexit.register(gc.freeze)
 
 

@@ -33,6 +33,7 @@ class ClusterView(View[P, R]):
 
     session: Session
     diff: bool = field(default=False, kw_only=True)
+    """Whether --diff was given."""
 
     @property
     def cluster(self) -> Cluster:
@@ -40,8 +41,8 @@ class ClusterView(View[P, R]):
 
     def show_changes(self, plan: Plan, *, diffs: bool) -> None:
         """Print the changes that the plan's dry run has found. Print nothing if there was no dry run."""
-        # `screen.hidden_by` is set if JSON or YAML is printed instead of the text. Skip the formatting then, because it
-        # is slow for many hosts.
+        # `screen.hidden_by` is set if JSON or YAML is printed instead of the text. In that case, do not even format the
+        # text, because formatting is slow for many hosts.
         if not plan.report or screen.hidden_by:
             return
 
@@ -62,7 +63,7 @@ class ReportView(ClusterView[P, R]):
     """
 
     needs_operator = True
-    """Fail at once if nobody is at the terminal to confirm the operation, instead of after showing the plan."""
+    """Makes the command fail at its start if nobody is at the terminal to confirm the operation."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=self.diff or dry_run)

@@ -29,7 +29,7 @@ _INVENTORY_KEY = "mesosctl.inventory"
 def inventory_option(function: Function) -> Function:
     """Add the argument [INVENTORY] and the option -i/--inventory.
 
-    The user may give the path in either way. The command gets it as `inventory: Path`.
+    The user may give the path with either of the two. The command gets the path as `inventory: Path`.
     """
     argument = click.argument(
         "inventory_argument",
@@ -94,7 +94,8 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
 def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:
     """Note that the user has asked for JSON or YAML, so that even an early error is printed in that format.
 
-    This is click's callback for --output.
+    This is click's callback for --output. The error handler looks for `PENDING_DOCUMENT_KEY`, which means that the JSON
+    or YAML output has not been printed yet.
     """
     if output != "text":
         ctx.meta[PENDING_DOCUMENT_KEY] = ctx
@@ -133,7 +134,7 @@ yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for conf
 ignored_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=False, hidden=True)
 """A hidden --yes that has no effect, for commands that change a cluster without asking.
 
-It lets a script pass --yes to every command, without knowing which commands ask.
+A script can therefore pass --yes to every command, without knowing which commands ask.
 """
 no_stop_option = click.option(
     "--no-stop", is_flag=True, help="Read volumes while their tasks run. The copy may be inconsistent."
@@ -209,8 +210,8 @@ def _make_run_options_decorator(options: dict[str, Callable[[Any], Any]]) -> Cal
 def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
     """Return the shell completions for --limit: the inventory's hosts, the roles, and optionally the stages.
 
-    `inventory` is the path from the command line, if any. Only the part of `incomplete` after its last comma is
-    completed.
+    `inventory` is the path from the command line, if any. `incomplete` is the text that the user has typed so far. Only
+    the part after its last comma is completed.
     """
     from mesosctl.inventory.load import load_inventory
     from mesosctl.model import Role
@@ -226,8 +227,8 @@ def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool)
 
 def _make_limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
     def complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-        # click stops parsing at the option that is being completed. If an [INVENTORY] argument follows that option, it
-        # is therefore still unparsed in `ctx.args`.
+        # click stops parsing at the option that is being completed. So if an [INVENTORY] argument follows that option,
+        # the argument is still unparsed in `ctx.args`.
         first_unparsed = next(iter(ctx.args), None)
         inventory = ctx.meta.get(_INVENTORY_KEY) or first_unparsed
         return complete_limit(inventory, incomplete, with_stages=with_stages)
@@ -297,8 +298,8 @@ def treat_termination_as_interrupt() -> None:
 def print_table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
     """Print rows as aligned columns. The first row is the heading.
 
-    If the table is too wide, each row continues on a second line. `fold` is the index of the column that should begin
-    that line. An earlier column begins the line if the first line would still be too wide.
+    If the table is too wide for the terminal, each row is split over two lines. `fold` is the index of the column that
+    should begin the second line. The split comes at an earlier column if the first line would still be too wide.
     """
     from mesosctl.cli.layout import format_columns  # not every command prints a table
 

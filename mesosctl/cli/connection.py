@@ -1,4 +1,4 @@
-"""The command-line options that say which Marathon to contact and as which user, and the resulting connection.
+"""Provides the options that select a Marathon and a user, and builds a connection from those options.
 
 Commands such as `app`, `job`, `secret`, `nodes`, `tasks` and `api` use the decorator `connection_options`, and receive
 a `ClusterConnection`. This module also provides the shell completion of app ids.
@@ -52,13 +52,13 @@ def announce_cluster(connection: ClusterConnection) -> None:
 def open_host_session(
     connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True, uses_proxy: bool = True
 ) -> Session:
-    """Return a `Session`, which gives an operation access to the hosts of the connection's cluster.
+    """Return a `Session`, the object through which a command works on the hosts of the connection's cluster.
 
     The session reaches the cluster's APIs in the same way as `connection`.
 
-    `connection` may have loaded the inventory without its secrets. With `needs_ssh`, the inventory is loaded
-    again, and the secrets for logging in to the hosts must be available. If `uses_proxy` is False, the command does not
-    use the HTTP proxy, so the proxy's password need not be available.
+    `connection` may have loaded the inventory without resolving its secrets, such as SSH passwords. If `needs_ssh` is
+    true, the session gets the inventory's path and loads the file again, this time with the secrets. If `uses_proxy` is
+    false, the command does not use the HTTP proxy, so the proxy's password need not be available.
 
     Raises UsageError if there is no inventory.
     """
@@ -150,7 +150,7 @@ def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> 
 
     def fetch_completions() -> None:
         params = ctx.params
-        # Completion stays silent about any error. The command itself will report it.
+        # Ignore all errors during completion. The command itself will report them when the user runs it.
         with suppress(Exception):
             connection = connect(params.get("url"), params.get("inventory"), params.get("user"), params.get("ca_file"))
             ids = connection.list_ids()

@@ -1,14 +1,18 @@
 """Prints the JSON or YAML output of a command that changes something, whether the command succeeds or fails.
 
-A user requests this output, the *document*, with `--output`. This module supplies the *envelope*, the four fields that
-every such document has: `action`, `dry_run`, `result` and `error`. docs/reference/commands.md lists all fields.
+A user requests this output, the *document*, with `--output`. This module supplies the *envelope*, four fields that
+describe how the command ended: `action`, `dry_run`, `result` and `error`. docs/reference/commands.md lists all fields.
 
-A command with the decorator `with_output_document` prints the envelope together with its own fields. Its usual text
-goes to standard error. Other commands that work on hosts print a document without an envelope. If such a command fails
-before it has printed its document, `print_error_document` prints the bare envelope instead.
+The envelope is printed in two situations:
 
-A document is printed only once. As long as it is still due, `meta[PENDING_DOCUMENT_KEY]` in click's context holds the
-command's context. `render` removes that key when it prints the document.
+- A command with the decorator `with_output_document` always prints the envelope together with its own fields. The
+  command's usual text goes to standard error.
+- Other commands that work on hosts, such as `status`, print their own document without an envelope. If such a command
+  fails before printing its document, `print_error_document` prints the bare envelope instead.
+
+A command must print only one document. So while a requested document has not been printed yet, click's `meta` has the
+key `PENDING_DOCUMENT_KEY`, whose value is the command's click context. `render` prints the document and removes the
+key.
 """
 
 from __future__ import annotations
@@ -25,7 +29,10 @@ from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, Fields, render, text_to_st
 from mesosctl.errors import ExitCode, MesosctlError
 
 _ACTION_KEY = "mesosctl.action"
-"""The key in click's `meta` for the value of the field `action`. It is set only if the document was requested."""
+"""The key in click's `meta` for the value of the field `action`.
+
+Only `with_output_document` sets this key, and only if the user has requested the document.
+"""
 RESULTS_BY_EXIT_CODE = {
     ExitCode.OK: "ok",
     ExitCode.CHANGES_PENDING: "pending",
@@ -43,8 +50,9 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
     """
 
     def decorate(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
-        # A command with the decorator `run_options` has --output already, and would suppress its text for JSON or YAML.
-        # Always pass `output="text"` to such a command, so that the text is still printed.
+        # The decorator `run_options` also adds --output, and hides the command's text if the value is JSON or YAML.
+        # Here the text should go to standard error instead. So if the command has that option, always pass
+        # `output="text"`.
         has_output_option = any(param.name == "output" for param in getattr(function, "__click_params__", ()))
         run_with_text = functools.partial(function, output="text") if has_output_option else function
 
@@ -54,8 +62,10 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
                 return run_with_text(**arguments)
             context = click.get_current_context()
             context.meta.update({PENDING_DOCUMENT_KEY: context, _ACTION_KEY: action})
-            # `text_to_stderr` keeps standard output free for the document. `dict` is passed as a function that returns
-            # no extra fields.
+            # `text_to_stderr` keeps standard output free for the document. `reporting_errors` and `conclude` expect a
+            # function that returns the command's own fields. No such fields are known here, so pass `dict`, which
+            # returns `{}`. A command that has its own fields calls `conclude` itself, and the call here then prints
+            # nothing.
             with text_to_stderr(), reporting_errors(dict):
                 return conclude(run_with_text(**arguments), dict)
 
@@ -71,9 +81,9 @@ def is_requested() -> bool:
 
 
 def conclude(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None = None) -> ExitCode:
-    """Print the document if it was requested and has not been printed yet, and return `code`.
+    """Print the document if it was requested and has not been printed yet. Return `code` unchanged.
 
-    `fields` returns the command's own fields.
+    `fields` is a function that returns the command's own fields.
     """
     if is_requested():
         _print_once(code, fields, error)

@@ -16,7 +16,9 @@ POLL_SECONDS = 0.1
 """How long `read_secret` waits for input before it checks again whether the command was interrupted."""
 
 Pause = Callable[[], AbstractContextManager[None]]
-"""A function that returns a context manager. Inside that context, a live display is taken off the screen."""
+"""A function that returns a context manager, which hides a live display (such as a progress table) while it is
+active.
+"""
 
 _prompt_lock = threading.Lock()
 """Held while a question is asked, so that the threads of several hosts ask one after the other."""
@@ -26,7 +28,8 @@ _pauses: list[Pause] = []
 def is_attended() -> bool:
     """Return whether somebody is at the terminal to answer a question.
 
-    A background job cannot read from its terminal, and nobody watches the terminal of a CI job.
+    This is true if the process is in the terminal's foreground, and is not a CI job. A background job cannot read from
+    its terminal, and nobody watches the terminal of a CI job.
     """
     try:
         return os.tcgetpgrp(0) == os.getpgrp() and not os.environ.get("CI")
@@ -66,7 +69,8 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
         terminal.write(os.fsencode(f"{prompt}: "))
         stack.callback(terminal.write, b"\n")
 
-        # File descriptor 0 is standard input, which is the terminal.
+        # Poll file descriptor 0 (standard input, which is the terminal). Give up if the main thread has ended, because
+        # this thread would otherwise keep the process alive.
         while not is_interrupted() and threading.main_thread().is_alive():
             if select.select([0], [], [], POLL_SECONDS)[0]:
                 return os.read(0, 4096).decode(errors="replace").rstrip("\r\n")
@@ -83,6 +87,7 @@ def _without_echo() -> Iterator[None]:
 
     before, silent = termios.tcgetattr(0), termios.tcgetattr(0)
     local_modes = 3  # the index of `lflag` in the list of attributes
+    # Read whole lines (ICANON), and do not show what is typed (ECHO).
     silent[local_modes] = (silent[local_modes] | termios.ICANON) & ~termios.ECHO
     termios.tcsetattr(0, termios.TCSAFLUSH, silent)
     try:

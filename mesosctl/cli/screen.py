@@ -28,7 +28,7 @@ Fields = dict[str, object]
 PENDING_DOCUMENT_KEY = "mesosctl.owes_document"
 """A key in click's `meta` that is set while a document has been requested but not yet printed.
 
-Its value is the command's click context.
+The key's value is the command's click context.
 """
 
 _UNBREAKABLE = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"
@@ -43,13 +43,13 @@ class Screen:
     """Records where text is currently printed.
 
     The whole process shares one instance. The state cannot be kept in click's context, because worker threads have no
-    access to that context.
+    access to click's context.
     """
 
     sends_text_to_stderr = False
     """Whether text goes to standard error."""
     hidden_by = ""
-    """"json" or "yaml" if a document in that format is printed instead of the text, and "" if text is shown."""
+    """The format of the document that replaces the text: "json" or "yaml". This is "" while text is shown."""
 
     @property
     def stream(self) -> TextIO:
@@ -134,10 +134,10 @@ def wrap_message(text: str, *, err: bool = False) -> str:
     lines = text.split("\n")
     wrapped_lines = []
     for line, following in zip(lines, [*lines[1:], ""], strict=True):
-        # A quoted source line is recognized by the caret below it, and a line of a diff by its first character.
+        # Error messages quote a source line with a caret (`^`) on the line below. A line of a diff begins with + or -.
         is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
-        # Indent continuation lines two columns more than the line itself, but by at most 4. If the line itself is
-        # indented by more than 4, use the same indentation.
+        # Indent continuation lines by two more columns than the line itself, up to a total of 4. A line that is
+        # indented by 4 or more keeps its own indentation. For example, depths 0, 2 and 6 give 2, 4 and 6.
         depth = len(line) - len(line.lstrip(" "))
         indent = min(depth + 2, max(depth, 4))
         wrapped_lines.append(line if is_quoted else wrap_text(line, indent, err=err))
@@ -179,8 +179,8 @@ def render(
     For the format "text", `text(result)` does the printing. For JSON and YAML, `document(result)` converts the result
     to plain data.
 
-    `is_one_of_many` means that the command prints a series of results. Each is then a single line of JSON, or one
-    document of a YAML stream.
+    `is_one_of_many` means that the command prints a series of results. In that case, each result is a single line of
+    JSON, or one document of a YAML stream.
     """
     if output == "text":
         text(result)

@@ -152,11 +152,13 @@ class Session(Events):
         return presenter.conclude()
 
     def _identify_cluster(self, *, dry_run: bool) -> None:
-        """Make sure that this machine knows the cluster's name and host keys, and print the name before a real run."""
+        """Make sure that this machine knows the cluster's name and its SSH host keys. Print the name unless
+        `dry_run`.
+        """
         self._ensure_own_state_folder()
 
-        # Gathering facts needs the cluster's name and the hosts' SSH keys. If this machine lacks the name
-        # (`is_unnamed`) or a key, try to get them from the servers.
+        # Gathering facts needs the cluster's name and the hosts' SSH keys. `origins.is_unnamed` means that neither the
+        # inventory nor this machine has a name for the cluster. Try to get a missing name or key from the servers.
         if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)
 
@@ -168,8 +170,8 @@ class Session(Events):
         """Return the fields that the session adds to the JSON or YAML document that --output asks for."""
         fields: Fields = {"cluster": self.cluster.name}
 
-        # A command without --dry-run may also make a dry run, to show its plan before it asks. Its document lists only
-        # the real runs.
+        # A command without --dry-run may also make a dry run, in order to show its plan before it asks. The document of
+        # such a command omits that dry run, and lists only the real runs.
         runs = self._dry_run_documents if dry_run else self._real_run_documents
         if runs:
             fields["runs"] = runs
@@ -190,8 +192,8 @@ class Session(Events):
 
         Return the servers' record of the cluster, or None if the servers were not asked or did not answer.
 
-        With `only_if_behind`, the servers are asked at most once in a session, and only if this machine's cache visibly
-        lacks something.
+        This machine caches the record. With `only_if_behind`, the servers are asked at most once in a session, and only
+        if the cached record is evidently incomplete.
         """
         from mesosctl.inspection.catch_up import catch_up, is_cache_incomplete
 
@@ -205,10 +207,10 @@ class Session(Events):
         return newest
 
     def _ensure_own_state_folder(self) -> None:
-        """Give the cluster its own local folder for keys and passwords, if it has been sharing another cluster's
-        folder.
+        """Make sure that the cluster does not share its local folder of keys and passwords with another cluster.
 
-        That can happen when two clusters have the same name.
+        Two clusters end up with the same folder if they have the same name. In that case, this cluster gets a new
+        folder.
         """
         from mesosctl.inspection.catch_up import separate_state_folder
 
@@ -217,9 +219,7 @@ class Session(Events):
             self.reload()
 
     def _create_context(self, cluster: Cluster) -> ClusterReader:
-        """Return the object through which an operation reaches the cluster. The operation's events go to this
-        session.
-        """
+        """Return the object through which an operation reaches the cluster, and reports its events to this session."""
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
@@ -236,11 +236,13 @@ class Session(Events):
         This is for a command that forks. A password that is typed after the fork would be known to only one process.
         """
         prompts = current_prompts()
-        # There is nothing to do if nobody can be asked, and no password was given with -k or -K.
+        # There is nothing to do if there is no terminal to ask at, and no password was typed in advance (`typed_ahead`)
+        # because of -k or -K.
         if not (prompts.terminal or prompts.typed_ahead):
             return
 
         def become_root(host: Host) -> None:
+            # `run` is opened below. Running any command as root triggers the prompts for the login and for sudo.
             run.connection(host).run("true\n", lambda line: None, timeout=self.options.timeout)
 
         with replace(self.context, action="log in to").open_run() as run:
@@ -265,7 +267,7 @@ class Session(Events):
     def record_expiry_dates(self) -> None:
         """Read when the hosts' certificates expire, for the warning that is printed when the command ends.
 
-        `run` does this by itself, so only commands that do not call `run` need this method.
+        `Session.run` reads the dates too, so this method is only for commands that do not call `Session.run`.
         """
         with replace(self.context, action="look at").open_run() as run:
             record_certificate_expiry(run)
@@ -292,8 +294,8 @@ class Session(Events):
         if status.out_of_date:
             return self.catch_up() is not None
 
-        # The cluster may seem broken only because this machine has an old address for a host. That is possible only if
-        # an address was looked up, instead of being taken directly from the inventory. Such a host has a `place`.
+        # The cluster may seem broken only because this machine has an old address for a host. That cannot happen if all
+        # addresses come directly from the inventory. `host.place` is set if the host's address was looked up instead.
         if status.is_working or not any(host.place for host in self.cluster.hosts):
             return False
 

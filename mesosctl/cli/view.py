@@ -23,7 +23,7 @@ from mesosctl.errors import ExitCode, RefusedError
 
 
 class ShownPlan(Protocol):
-    """What a view may expect of any plan."""
+    """The one property that a view needs from every plan."""
 
     @property
     def pending(self) -> bool:
@@ -56,7 +56,7 @@ class View(Generic[P, R]):
     """The option that skips the confirmation. The error message recommends it if nobody is at the terminal."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
-        """Print what will be done, or in a dry run what would be."""
+        """Print what will be done. In a dry run, print what would be done."""
 
     def show_result(self, plan: P, outcome: R | None) -> None:
         """Print how the operation has ended.
@@ -81,19 +81,20 @@ class View(Generic[P, R]):
     def document(self, plan: P | None, outcome: R | None) -> Fields:
         """Return the command's own fields for --output, without secrets.
 
-        `plan` is None if the command ended before it had a plan, and likewise for `outcome`.
+        `plan` is None if the command ended before it had a plan. `outcome` is None if the command has no outcome.
         """
         return {}
 
     def refused_plan(self, refusal: RefusedError) -> P | None:
         """Return the plan that is attached to a RefusedError, if any.
 
-        That plan appears in the document, but is not printed as text.
+        An operation raises that error when it declines to act, for example to avoid losing data. The refused plan
+        appears in the document, but is not printed as text.
         """
         return None
 
     def close(self) -> None:
-        """End a live display. This is called after success, after a failure, and after Ctrl-C."""
+        """Stop any live display, such as a progress table. This is called after success, failure and Ctrl-C alike."""
 
 
 class MarathonView(View[P, R], Generic[P, E, R]):
@@ -109,7 +110,7 @@ class MarathonView(View[P, R], Generic[P, E, R]):
         self.show_event(event)
 
     def is_recorded(self, event: E) -> bool:
-        """Return whether to keep the event for `document`. Frequent progress reports are not worth the memory."""
+        """Return whether to keep the event for `document`. Override this to drop frequent progress reports."""
         return True
 
     def show_event(self, event: E) -> None:
