@@ -1,13 +1,13 @@
-"""The services of Mesos masters and agents, and the shell commands with which a host queries them over HTTP.
+"""Declares the system services of Mesos masters and agents, and builds shell commands that query both over HTTP.
 
 Nothing here touches a host. The first half of the module returns resources, which describe a host's desired state:
 systemd units or init scripts, and the services themselves. The units start the programs through a launcher script that
-reads the environment files, so they work for every distribution of Mesos. A *program* is `mesos-master` or
+reads Mesos' environment files, so the same units work for every distribution of Mesos. A *program* is `mesos-master` or
 `mesos-agent`, and `Facts` is what a host has reported about itself.
 
-The second half returns shell commands for readiness checks and for `mesosctl status`. They use endpoints such as
-`/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints. "Bundled" refers to mesosctl's own
-implementation of Mesos.
+The second half returns shell commands for readiness checks and for `mesosctl status`. The commands use endpoints such
+as `/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints. "Bundled" refers to mesosctl's
+own implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ LAUNCHER = "/usr/local/sbin/mesos-service"
 TASKS_UNIT = "/etc/systemd/system/mesos-tasks.service"
 STOP_TASKS = "/usr/local/sbin/mesos-stop-tasks"
 STOP_TASKS_SECONDS = 360
-"""How long a shutdown of the host waits for the agent to stop its tasks. The agent itself allows them 300 seconds."""
+"""How long a shutdown of the host waits for the agent to stop its tasks. The agent gives its tasks 300 seconds."""
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
 RUN_COMMANDS = "run commands on the agents as root"
 """A phrase for security warnings. It says what anyone can do if a master, agent or Marathon requires no credentials."""
@@ -92,7 +92,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
-    """Return the launcher script, which reads a program's environment file and starts the program. The units run it."""
+    """Return the launcher script for the units. The script reads a program's environment file and starts the
+    program.
+    """
     if not programs:
         return FileReverted(path=LAUNCHER)
 
@@ -171,9 +173,7 @@ def _unit_path(program: str, facts: Facts) -> str:
 
 
 def _build_service_removal(program: str, facts: Facts) -> list[Resource]:
-    """Return the resources that remove a program's service from a host without that role. The program's data is
-    kept.
-    """
+    """Return the resources that remove a program's service from a host, but keep the program's data."""
     removals: list[Resource] = [
         ServiceRemoved(name=program, manager=facts.init),
         FileReverted(path=_unit_path(program, facts)),
@@ -191,7 +191,8 @@ def _build_service_removal(program: str, facts: Facts) -> list[Resource]:
 def build_task_functions(facts: Facts) -> str:
     """Return shell code that defines the functions `agent_has_work` and `end_agent`.
 
-    `end_agent` kills the agent and its tasks. Both functions act on the agent that is now configured on the host.
+    `agent_has_work` succeeds if the agent or any of its tasks is running. `end_agent` kills the agent and its tasks.
+    Both functions use the work_dir that is now configured on the host, which may differ from the inventory's.
     """
     script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
     agent_work_dir = "".join(list_work_dirs(facts.mesos.agent))  # "" if no agent is configured
@@ -199,10 +200,10 @@ def build_task_functions(facts: Facts) -> str:
 
 
 def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
-    """Return the resource for a master's service, which is ready as soon as the master knows which master leads.
+    """Return the resource for a master's service. The service is ready as soon as the master knows the leader.
 
-    A stopped service normally stays stopped. The exception is a host on which a master that mesosctl did not start uses
-    the port (`facts.mesos.strangers`). The service replaces that master, and so must be started.
+    A stopped service normally stays stopped. The exception is a host that already runs a master that mesosctl did not
+    start. `facts.mesos.strangers` lists such programs. The service replaces that master, and so must be started.
     """
     leadership_query = build_leadership_query(cluster, host)
     return Service(
@@ -212,7 +213,7 @@ def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
         ready=f'[ -n "$({leadership_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.mesos.master.port,
-        # Tells leader from follower, so that the masters can be restarted one at a time, the leader last.
+        # This query tells the leader from the followers. mesosctl restarts the masters one at a time, the leader last.
         member=leadership_query,
         log=log_file(cluster, MASTER),
     )
@@ -230,6 +231,7 @@ def agent_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
         ready=build_registration_check(cluster, host),
         ready_timeout=READY_TIMEOUT,
         port=cluster.mesos.agent.port,
+        # While mesosctl waits for the agent, this command detects that there is no master to register with.
         needs=_build_no_master_check(cluster),
         log=log_file(cluster, AGENT),
     )
@@ -241,8 +243,8 @@ def build_registration_check(cluster: Cluster, host: Host) -> str:
     An Apache Mesos agent reports that it is registered as soon as it has found a master, even if that master refuses
     the agent. So the command also asks the masters.
 
-    In a secured cluster of the bundled runtime (`logins.are_used`), the command asks only the agent. There the host has
-    no credential for the masters' API, and the agent's own report is reliable.
+    In a secured cluster with the bundled Mesos (`logins.are_used`), the command asks only the agent. An agent's host in
+    such a cluster has no credential for the masters' API, and the bundled agent's own report is reliable.
     """
     agent_check = f"""{build_agent_metrics_query(cluster, host)} | grep -q '"slave/registered":1'"""
     if logins.are_used(cluster):
@@ -254,12 +256,12 @@ def build_registration_check(cluster: Cluster, host: Host) -> str:
 def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
     """Return a shell command for an agent's host that succeeds if the leading master is connected to that agent.
 
-    The command reads the agent's id from `work_dir`. It asks each master about that id only, because the list of all
-    agents is long. Only the leader's answer can match, since the other masters answer with a redirect. A drained agent
-    is never `active`, so `deactivated` also counts as connected.
+    The command reads the agent's id from `work_dir`. It asks each master only about that id, because the list of all
+    agents is long. The followers answer with a redirect, so only the leader lists the agent. A connected agent is
+    listed as `active`, or as `deactivated` if it has been drained.
 
-    The command also succeeds on a response of 401 or 403. The masters have then rejected the host's credential, so the
-    agent's own report has to decide.
+    The command also succeeds on a response of 401 or 403, which means that the masters reject the host's credential.
+    `build_registration_check` then relies on the agent's own report alone.
     """
     # The queries run on the agent's host, so they use the agent's file of credentials. That file has the same path on
     # all agents, so the flags of any agent will do.
@@ -267,6 +269,8 @@ def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
     agent_id = f'"$(basename "$(readlink {sh(work_dir)}/meta/slaves/latest)")"'
     agent_credentials = {"http_credentials": flags.get("http_credentials", "")}
 
+    # `_build_get_command` puts the path in single quotes. The quotes around `agent_id` interrupt those, so that the
+    # shell expands the id.
     queries = [
         _build_get_command(
             {**master_flags(cluster, master), **agent_credentials}, f"/slaves?slave_id='{agent_id}'", "http_credentials"
@@ -281,11 +285,13 @@ def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
 def _build_no_master_check(cluster: Cluster) -> str:
     """Return a shell command that explains why an agent cannot register. It runs while mesosctl waits for the agent.
 
-    If any master knows a leader, the command prints nothing. Otherwise it prints the failure's id `no-master` and a
-    message, and mesosctl stops waiting early.
+    If any master knows a leader, the command prints nothing.
 
-    But if any master is running, the command also exits with 75, which means "keep waiting". An overloaded master may
-    not answer in time, so a master counts as running if its port accepts a connection.
+    If masters are running but none leads, the command prints the failure's id `no-master` and a message. It exits with
+    75, which tells mesosctl to keep waiting. An overloaded master may not answer in time, so a master counts as running
+    if its port accepts a connection.
+
+    If no master is running, the command also prints `no-master` and a message, and mesosctl stops waiting.
     """
     hosts = cluster.with_role(Role.MASTER)
     flags_of_masters = [master_flags(cluster, host) for host in hosts]
@@ -294,6 +300,7 @@ def _build_no_master_check(cluster: Cluster) -> str:
         for flags in flags_of_masters
     ]
 
+    # Opening the path /dev/tcp/HOST/PORT makes bash connect to that port.
     ports = " ".join(sh(f"/dev/tcp/{flags.get('ip', flags['hostname'])}/{flags['port']}") for flags in flags_of_masters)
     accepts_connection = """timeout 10 bash -c 'exec 3<>"$0"' "$_port" 2>/dev/null"""
     report_election = "echo 'no-master not ready: the masters are running, but none leads'; exit 75"
@@ -310,9 +317,7 @@ def log_file(cluster: Cluster, program: str) -> str:
 
 
 def list_work_dirs(program: ServiceConfiguration | None) -> tuple[str, ...]:
-    """Return the work_dir in a program's current configuration, as a tuple that is empty if there is no such
-    setting.
-    """
+    """Return a tuple with the work_dir of a program's current configuration, or () if no work_dir is configured."""
     path = program.flags.get("work_dir", "") if program else ""
     return (path,) if path else ()
 
@@ -328,6 +333,8 @@ def build_leadership_query(cluster: Cluster, host: Host) -> str:
 
     # The redirect starts with `http:` or `https:` only if the leader uses another scheme than this master.
     location = r"^[Ll]ocation: \(https*:\)*//"
+    # Two `sed` commands. The first prints `leader` if the redirect has this master's address, and `t` then skips the
+    # second. The second prints `follower` for any other redirect.
     say_leader = rf"s|{location}{own_endpoint}\(/.*\)*$|leader|p;t"
     say_follower = f"s|{location}.*|follower|p"
     return f"{_build_get_command(flags, '/redirect', 'credentials')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
@@ -372,7 +379,7 @@ def build_agents_query(cluster: Cluster, host: Host) -> str:
 
 
 def build_master_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that lists the registry records which the host's master cannot read, and so skips."""
+    """Return a shell command that lists the registry records that the host's master has skipped as unreadable."""
     return _build_get_command(master_flags(cluster, host), "/set-aside", "credentials")
 
 
@@ -409,6 +416,9 @@ def _build_get_command(flags: Mapping[str, str], path: str, credentials_flag: st
     )
 
 
+# Bash commands that turn the first credential in `$file` into an Authorization header. They first read the whole file
+# into `$text`. If the text begins with `{`, it is JSON, and the helper function `of FIELD` finds the first value of a
+# field. Otherwise the file has lines of the form `NAME SECRET`.
 _READ_CREDENTIAL = "; ".join(
     (
         r"""read -r -d "" text <"$file" || :""",
@@ -418,10 +428,6 @@ _READ_CREDENTIAL = "; ".join(
         make_basic_auth_command('"$name:$secret"'),
     )
 )
-"""Bash commands that turn the first credential in `$file` into an Authorization header.
-
-The file is JSON, or has lines of the form `NAME SECRET`.
-"""
 
 
 def is_on(flags: Mapping[str, str], name: str) -> bool:

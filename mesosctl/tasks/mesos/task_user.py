@@ -1,10 +1,10 @@
-"""Sets up the Unix accounts under which Marathon's commands and pods run.
+"""Sets up the Unix accounts that run Marathon's commands and pods.
 
 `hardening.task_user` is the default account, and mesosctl creates it. With `hardening.group_users`, each top-level
-group of apps gets its own account, and the agents create those accounts when they need them.
+group of apps gets its own "group account". The agents create the group accounts when they need them.
 
-This module returns the flags for both features. It also returns the resources (desired states of a host) that create
-the default account, and that delete both kinds of account when mesosctl is uninstalled.
+This module returns the flags for both features. It also returns resources, which describe the desired state of a host.
+The resources create the default account, and delete both kinds of account when mesosctl uninstalls the host.
 """
 
 from __future__ import annotations
@@ -21,15 +21,16 @@ GROUP_ACCOUNT = "mesosctl group account"
 def resources(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the resources that create the default account on an agent's host, and that later delete the accounts.
 
-    The two `Command` resources in the list do nothing when they are applied. Only their `revert` matters, which runs
-    when mesosctl undoes its changes to the host, provided that `revert_if` succeeds.
+    The two `Command` resources in the list do nothing during an installation. When mesosctl uninstalls the host, it
+    runs the `revert` of each command whose `revert_if` succeeds.
     """
     name = cluster.hardening.task_user
     if not (name and host.has(Role.AGENT)):
         return []
 
-    # The host's manifest lists what mesosctl has created. The shell functions `recorded` and `forget` find and delete a
-    # line in it.
+    # The host's manifest lists what mesosctl has created. The shell function `recorded` looks for a line in the
+    # manifest, and `forget` deletes a line. The argument `-` fills in for a number that `forget` uses only to report
+    # errors.
     manifest_line = sh(f"user {name}")
     agent = cluster.agent(host)
     data_dirs = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
@@ -80,8 +81,8 @@ def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:
     """Return the flags that set the default user of Marathon's tasks.
 
     `bundled` is true for mesosctl's own implementation of Marathon. The original Marathon has no flag `task_user`, so
-    it gets `mesos_user`, the user of its framework. Mesos keeps that user as it was when the framework first
-    registered, so a later change has no effect.
+    it gets `mesos_user`, the user of its framework. Mesos remembers the user from the framework's first registration,
+    so a later change of `mesos_user` has no effect.
     """
     name = cluster.hardening.task_user
     if not name:

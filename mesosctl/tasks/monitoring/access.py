@@ -30,13 +30,13 @@ FILES = (CERTIFICATE, KEY, EXPORTER_WEB)
 _READERS = ("mesos-node-exporter", "mesos-prometheus", "mesos-alertmanager")
 """The services that reread `FILES` by themselves, and so need no restart when the files change."""
 ALERTS_USER = "mesosctl-alerts"
-"""The user name with which Prometheus logs in to Alertmanager.
+"""Prometheus' user name for logging in to Alertmanager.
 
 Prometheus scrapes its targets as another user, `METRICS`. That user must not have access to Alertmanager, because
 Alertmanager's API can silence alerts and shows webhook URLs.
 """
 GOSSIP_NAME = "mesos-alertmanager"
-"""The name in the certificate with which the Alertmanagers connect to each other."""
+"""The name in the certificate that the Alertmanagers present to each other."""
 
 
 def metrics_password(cluster: Cluster) -> str:
@@ -55,7 +55,7 @@ def alerts_password(cluster: Cluster) -> str:
 
     Alertmanager needs a password even if monitoring is not protected. Alertmanager then listens only on loopback, but
     tasks on the same host can still reach it. Such a cluster may have no vault. So the password is derived from the
-    only secrets at hand, which Alertmanager holds anyway: the webhook URLs and the mail password.
+    webhook URLs and the mail password instead. Those secrets are in Alertmanager's configuration anyway.
     """
     if cluster.vault and is_protected(cluster):
         return cluster.vault.derive_passwords(ALERTS_USER)[0]
@@ -69,7 +69,7 @@ def uses_gossip(cluster: Cluster) -> bool:
 
 
 def make_gossip_identity(cluster: Cluster) -> str:
-    """Return the self-signed certificate and key, as PEM, with which the Alertmanagers authenticate each other.
+    """Return the self-signed certificate and key, as PEM, that the Alertmanagers use to authenticate each other.
 
     All Alertmanagers share this certificate, and trust no other. If they trusted the cluster's CA, any host of the
     cluster could join them.
@@ -108,14 +108,15 @@ def scheme(cluster: Cluster) -> str:
 
 
 def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
-    """Return the resources that write the node exporter's `FILES`, or remove them if monitoring is not protected."""
+    """Return the node exporter's `FILES` for mesosctl to write, or their removal if monitoring is not protected."""
     if not is_protected(cluster):
         return [FileReverted(path=path) for path in FILES]
 
     assert cluster.vault
     host_certificate = cluster.vault.find_certificate(host.name)
     # The host may have no certificate yet, if the machine that runs mesosctl cannot issue certificates. The files are
-    # then left as they are. A safety check refuses any run that would have to install the missing certificate.
+    # then left as they are. That is safe, because mesosctl refuses any run that would have to install the missing
+    # certificate.
     if not host_certificate:
         return []
 

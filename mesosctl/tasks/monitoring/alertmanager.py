@@ -85,8 +85,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *programs.install_software(programs.ALERTMANAGER, settings.alertmanager, SERVICE, cluster, facts),
         Directory(path=FOLDER, mode="0750", group=access.USER),
         *_build_private_files(cluster),
-        # This command changes nothing. If its `check` fails, `apply` repeats the check, which stops the run with
-        # amtool's message.
+        # This command changes nothing. It validates the configuration, if amtool is installed. mesosctl runs `apply`
+        # only if `check` fails. `apply` then fails in the same way, which stops the run and shows amtool's message.
         Command(name="valid configuration of Alertmanager", check=f"[ ! -x {amtool} ] || {check}", apply=check),
         File(path=START_SCRIPT, content=render(START_SCRIPT, unit), mode="0755", notify=(SERVICE,)),
         programs.unit_file(SERVICE, unit),
@@ -99,6 +99,7 @@ def build_request(cluster: Cluster, path: str, body: str = "") -> str:
 
     With a body, the request is a POST.
     """
+    # Bash reads the password from a file on the host, with `$(<FILE)`.
     credential = make_basic_auth_command(f'"{access.ALERTS_USER}:$(<{configuration.ALERTS_PASSWORD})"')
     port = str(cluster.settings(Monitoring).alerts.port)
     return make_request_command(
@@ -145,8 +146,9 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     if not access.uses_gossip(cluster):
         return (*flags, "--cluster.listen-address=")
 
-    # `--cluster.advertise-address` accepts only an IP address. For a host whose address is a DNS name, Alertmanager
-    # advertises the address of the default route instead, which the other flag permits even if it is public.
+    # `--cluster.advertise-address` accepts only an IP address. If the host's address is a DNS name, Alertmanager must
+    # find its IP address itself, from the default route. The flag `--cluster.allow-insecure-…` lets Alertmanager use
+    # that address even if it is public.
     if is_address(host.address):
         advertise_flag = f"--cluster.advertise-address={endpoint(host.address, gossip_port)}"
     else:
@@ -180,7 +182,8 @@ def _build_private_files(cluster: Cluster) -> list[Resource]:
         contents[MAIL_CA] = mail.ca
 
     if access.uses_gossip(cluster):
-        # One file has the key and the self-signed certificate that all Alertmanagers share. It is also their only CA.
+        # One file has the key and the self-signed certificate that all Alertmanagers share. The same file serves as the
+        # CA, so no other certificate is trusted.
         identity = {"cert_file": GOSSIP_IDENTITY, "key_file": GOSSIP_IDENTITY}
         server = {**identity, "client_ca_file": GOSSIP_IDENTITY, "client_auth_type": "RequireAndVerifyClientCert"}
         client = {**identity, "ca_file": GOSSIP_IDENTITY, "server_name": access.GOSSIP_NAME}
@@ -219,9 +222,9 @@ def _build_configuration(cluster: Cluster) -> dict[str, Any]:
 
 
 def _build_webhook_config(cluster: Cluster, url: str) -> dict[str, Any]:
-    """Return the `webhook_config` for a URL, which includes the cluster's HTTP proxy if the URL needs it.
+    """Return the `webhook_config` for a URL. It includes the cluster's HTTP proxy, unless the URL is exempt.
 
-    mesosctl has to apply the proxy's exceptions here, because Alertmanager before 0.26 has no `no_proxy` setting.
+    mesosctl has to check the URL against `no_proxy` here, because Alertmanager before 0.26 has no such setting.
     """
     target = urlsplit(url)
     proxy = cluster.proxy.https if target.scheme == "https" else cluster.proxy.http

@@ -26,16 +26,16 @@ from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
 
+# Shell commands that print the certificate chain in each of the ingress' files, in base64. `sed` extracts the
+# certificates, and leaves out the private key. `tell KEY VALUE` is mesosctl's shell function that prints a value. Each
+# chain begins with the word in `INGRESS`, so that `_read_chain_expiries` can distinguish it from a host's chain.
 _INGRESS_QUERY = f"""\
 for _file in /etc/mesos-ingress/*.pem; do
 	[ ! -f "$_file" ] || tell certificates "$({{ echo {INGRESS}
 		sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "$_file"; }} | base64 -w 0)"
 done
 """
-"""Shell commands that print the certificates of the ingress.
 
-They put the value of `INGRESS` before each chain, so that `_read_chain_expiries` can tell it from a host's chain.
-"""
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
@@ -50,6 +50,7 @@ def build_certificate_query(cluster: Cluster) -> str:
         return ingress_query
 
     directory = configuration_directory(cluster)
+    # Each pair is a certificate and a file of CAs: first for Mesos, then for ZooKeeper.
     file_pairs = (
         (f"{directory}/certificate.pem", f"{directory}/ca.pem"),
         (zookeeper_tls.KEYSTORE, zookeeper_tls.TRUSTSTORE),
@@ -89,7 +90,7 @@ def find_earliest_expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
 def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
     """Yield the expiry of a chain's first certificate, and of each CA above that certificate.
 
-    A CA counts only if it has signed the certificate, directly or indirectly. The others are ignored, because CA
+    A CA counts only if it has signed the certificate, directly or indirectly. Unrelated CAs are ignored, because CA
     bundles often contain expired CAs.
 
     For a chain of the ingress, only the expiry of the first certificate is yielded.
@@ -134,11 +135,11 @@ def report_expiring_certificates(
 
 
 def suggest_renewal_commands(cluster: Cluster, expired_hosts: set[str]) -> str:
-    """Return the commands with which the operator renews the hosts' certificates.
+    """Return the commands that the operator should run to renew the hosts' certificates.
 
-    `expired_hosts` are the hosts whose certificates have already expired. If ZooKeeper uses TLS and one of its servers
-    is among them, the whole cluster has to be stopped first. A rolling restart would fail, because a restarted server
-    rejects peers with expired certificates.
+    `expired_hosts` are the hosts whose certificates have already expired. If ZooKeeper uses TLS and a ZooKeeper
+    server's certificate has expired, the whole cluster has to be stopped first. A rolling restart would fail, because a
+    restarted server rejects peers with expired certificates.
     """
     servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired_hosts:

@@ -62,7 +62,7 @@ class PrometheusState:
 class MonitoringHealth:
     """The health of monitoring on all hosts together.
 
-    Firing alerts and targets that are down do not make it unhealthy, because they are problems of the monitored
+    Monitoring stays healthy even if alerts are firing or targets are down, because those are problems of the monitored
     cluster. `targets`, `down` and `alerts` are as in `PrometheusState`.
     """
 
@@ -85,7 +85,8 @@ class MonitoringHealth:
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return the summary that `mesosctl status` prints.
 
-        Every component gets `unasked`, the hosts that could not be queried. Monitoring does not need it.
+        `unasked` has the hosts that could not be queried. `status` passes it to every `describe`, but it is unused
+        here.
         """
         if not self.address:
             return Description("not ready", level="bad", missing=self.missing)
@@ -104,10 +105,10 @@ class MonitoringHealth:
 def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return the shell commands that query a host's Prometheus and Alertmanager, and print the responses.
 
-    The commands become part of a larger script. That script defines `tell KEY VALUE`, which prints the line `$n KEY
-    VALUE` for `parse_status`. `$n` is a prefix that marks such lines.
+    The commands become part of a larger script. That script defines `tell KEY VALUE`, which prints one line for
+    `parse_status`. The line consists of the prefix `$n`, the key and the value.
 
-    Each request prints an HTTP response. Its first line is the status, and its last line is the body.
+    Each request prints an HTTP response. `head -n 1` selects the status line, and `tail -n 1` selects the body.
     """
     requests = (
         (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUERY_PATHS.items()
@@ -121,6 +122,7 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     failures_request = configuration.build_prometheus_request(
         cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0"
     )
+    # The last command prints Alertmanager's recent errors. `sed` gives each error the form of a line from `tell`.
     return script + (
         f'tell alertmanager "{host.name} $({alertmanager.build_request(cluster, "/-/ready")} | head -n 1)"\n'
         f'tell alertmanager_failures "$({failures_request} | tail -n 1)"\n'
@@ -237,8 +239,8 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    # This would name the modules that Ansible must apply to remove the service from a host that no longer does
-    # monitoring. None is needed, because Ansible applies its monitoring role to every host anyway.
+    # The modules that Ansible must apply in order to remove the service from a host that has lost the role. Monitoring
+    # needs no such modules, because Ansible applies its monitoring role to every host anyway.
     removal_modules=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
@@ -247,6 +249,8 @@ COMPONENT = Component(
     log=lambda cluster: "/dev/null",
     address=prometheus_url,
     leftovers=_list_leftovers,
+    # How `status` examines monitoring. `key` and `summary_key` are the fields of one host and of all hosts in the JSON
+    # output.
     probe=Probe(
         title="Monitoring",
         key="prometheus",

@@ -4,8 +4,8 @@ The named tuples here hold the values for the templates of prometheus.yml and ru
 "Configuration" and "Alerting rules" in Prometheus' documentation.
 
 Monitoring is *protected* if it uses TLS and passwords. "Bundled" refers to mesosctl's own implementation of Mesos and
-Marathon, which unlike Apache Mesos serves metrics in Prometheus' format. `cluster.vault` holds the generated secrets of
-a secured cluster, and is None if the cluster is not secured.
+Marathon. The bundled programs serve metrics in Prometheus' format, but Apache Mesos does not. `cluster.vault` holds the
+generated secrets of a secured cluster, and is None if the cluster is not secured.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Job(NamedTuple):
     path: str = "/metrics"
     tls: bool = False
     ca: str = ""
-    """The path of the CA certificates with which the targets are verified, or "" if they are not verified."""
+    """The path of the CA certificates for verifying the targets, or "" if the targets are not verified."""
     username: str = ""
     password: str = ""
     """The path of the file with the password."""
@@ -139,8 +139,8 @@ def _make_common_jobs(cluster: Cluster) -> tuple[Job, ...]:
 def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **security_fields: str) -> Job:
     """Return a job that scrapes `hosts`.
 
-    Only the scheme and the port of `url` are used, so it may lack a host, as in `https://:9100`. `security_fields` sets
-    the fields `ca`, `username` and `password` of the job.
+    Only the scheme and the port of `url` are used, so the URL may lack a host, as in `https://:9100`. `security_fields`
+    sets the fields `ca`, `username` and `password` of the job.
     """
     scheme, port = url.partition(":")[0], int(url.rpartition(":")[2])
     targets = tuple(ScrapeTarget(host.name, endpoint(host.address, port)) for host in hosts)
@@ -148,7 +148,7 @@ def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics"
 
 
 def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
-    """Return the job for the Alertmanagers to which a host's Prometheus sends its alerts.
+    """Return the job for the Alertmanagers that receive the alerts of a host's Prometheus.
 
     With protected monitoring, Prometheus sends to all Alertmanagers. Otherwise the Alertmanagers listen only on
     loopback, so Prometheus can reach only the Alertmanager on its own host.
@@ -181,7 +181,7 @@ def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
 
 
 def _make_marathon_jobs(cluster: Cluster) -> Iterator[Job]:
-    """Yield the job for Marathon, if the cluster has one."""
+    """Yield the job for Marathon, or nothing if the cluster has no Marathon."""
     if hosts := cluster.with_role(Role.MARATHON):
         credential = _marathon_credential(cluster)
         security_fields = {"username": credential[0], "password": MARATHON_PASSWORD} if credential else {}
@@ -192,7 +192,7 @@ def _make_marathon_jobs(cluster: Cluster) -> Iterator[Job]:
 
 
 def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
-    """Return the user name and password with which Prometheus reads Mesos' metrics, or None if there is no account.
+    """Return Prometheus' user name and password for Mesos' metrics, or None if there is no account.
 
     A secured cluster has a special account that can only read metrics. In other clusters, Prometheus uses an operator's
     credential.
@@ -207,7 +207,7 @@ def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
 
 
 def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
-    """Return the user name and password with which Prometheus reads Marathon's metrics, or None if it needs none."""
+    """Return Prometheus' user name and password for Marathon's metrics, or None if Marathon requires no password."""
     username, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
     if not colon:
         return None

@@ -24,7 +24,7 @@ from mesosctl.templates.filters import sh
 TEXTFILES = "/var/lib/mesos-node-exporter"
 """The directory of the node exporter's textfile collector. The exporter also serves the metrics in the files there."""
 ALERTMANAGER_DATA = "mesos-alertmanager"
-"""The subdirectory of `monitoring.data_dir` in which Alertmanager keeps its silences and its log of sent alerts."""
+"""Alertmanager's subdirectory of `monitoring.data_dir`. It holds the silences and the log of sent alerts."""
 _BLOCK = "0" + "?" * 25
 """A glob pattern for the directory of a block of metrics, which Prometheus names with a ULID."""
 DATA_ENTRIES = (
@@ -145,9 +145,9 @@ def install_software(
         Packages(
             names=(software.package,), manager="apt", proxy=list_package_manager_variables(cluster), notify=(service,)
         ),
-        # Debian starts the package's own service on installation, with default settings and possibly on our port, so
-        # that service is disabled. But it is left alone if the operator had installed the package. The shell function
-        # `recorded` succeeds only if mesosctl has installed the package.
+        # Debian's package comes with a service of its own, and starts that service with default settings, possibly on
+        # our port. So disable that service, unless the operator had installed the package before. The shell function
+        # `recorded` succeeds only if mesosctl has installed the package. `apply` runs if `check` fails.
         Command(
             name=f"{package} disabled in favour of {service}",
             check=f"! recorded 'package {package}' || ! systemctl is-enabled --quiet {package}",

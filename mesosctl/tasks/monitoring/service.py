@@ -69,7 +69,7 @@ class PrometheusUnit(NamedTuple):
     """The path of the executable."""
     port: int = 0
     folder: str = ""
-    """The directory in which the program stores metrics, or from which it reads them."""
+    """The directory of metrics. Prometheus and `mesos-metrics` write there, and the node exporter reads there."""
     days: int = 0
     """How many days Prometheus keeps metrics."""
     mounts_flag: str = ""
@@ -94,7 +94,7 @@ class PollCommands(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install the monitoring services which a host should run, and remove the other services.
+    """Return the resources that install the monitoring services that a host needs, and remove the other services.
 
     A service is removed only if mesosctl has enabled it on the host. `facts.enabled` lists those services.
     """
@@ -121,7 +121,8 @@ def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[R
     """
     settings = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
-    unit = unit._replace(services=(ZOOKEEPER.service, MARATHON.service))  # the template adds those named mesos-*
+    # The template adds all services whose names match `mesos-*`.
+    unit = unit._replace(services=(ZOOKEEPER.service, MARATHON.service))
     if not settings.node_exporter:
         unit = unit._replace(mounts_flag=_choose_mounts_flag(facts))
     if access.is_protected(cluster):
@@ -161,8 +162,8 @@ def _choose_web_flag(tarball: Tarball | None, facts: Facts) -> str:
 def _build_certificate_metrics_file(cluster: Cluster, host: Host) -> Resource:
     """Return the file of metrics that says when the host's certificate and its CA expire.
 
-    mesosctl writes this file in the same run in which it installs the certificates. If a host is down during a renewal,
-    it keeps both its old certificates and the old dates, so the metrics stay correct.
+    The same run of mesosctl writes this file and installs the certificates. A host that is down during a renewal keeps
+    both its old certificates and its old file, so the metrics stay correct.
     """
     expiries = certificate_expiry.list_declared_expiries(cluster, host)
     if not expiries:
@@ -190,7 +191,8 @@ def _build_poll_commands(cluster: Cluster, host: Host) -> PollCommands | None:
     if host.has(Role.ZOOKEEPER):
         srvr, mntr = (zookeeper.build_four_letter_command(cluster, word) for word in ("srvr", "mntr"))
 
-    # Only Apache's masters and agents are polled. mesosctl's own have the capability `PROMETHEUS_METRICS`.
+    # Only Apache's masters and agents are polled. mesosctl's own masters and agents have the capability
+    # `PROMETHEUS_METRICS`, so Prometheus scrapes them directly.
     query_builders = {Role.MASTER: mesos.build_master_metrics_query, Role.AGENT: mesos.build_agent_metrics_query}
     snapshots = tuple(
         build_query(cluster, host)
@@ -223,8 +225,8 @@ def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
         ),
         Directory(path=configuration.FOLDER, mode="0750", group=USER),
         *configuration.files(cluster, host),
-        # Validate the files before the restart. If they are invalid, the run stops, and Prometheus keeps running with
-        # its old configuration.
+        # Validate the files before the restart. `apply` runs only if `check` fails, and then fails in the same way.
+        # That stops the run, and Prometheus keeps running with its old configuration.
         Command(name="valid configuration of Prometheus", check=f"[ ! -x {promtool} ] || {check}", apply=check),
         unit_file(
             PROMETHEUS,

@@ -26,10 +26,11 @@ class WorkloadAlert(NamedTuple):
     summary: str
     """The alert's text, in Prometheus' template syntax."""
     held_by: tuple[str, ...] = ()
-    """Other metrics of the same app. Once the alert fires, it keeps firing as long as any of these metrics is present.
+    """Other metrics of the same app that keep a firing alert from being resolved, as long as any of them is present.
 
-    They mark times when the condition cannot be judged, or comes and goes. For example, an app that keeps crashing has
-    all its instances now and then, but its alert about missing instances should not be resolved each time.
+    Marathon exports these metrics while the alert's condition cannot be judged, or while it comes and goes. For
+    example, an app that keeps crashing has all its instances now and then. Its alert about missing instances should not
+    be resolved each time.
     """
 
 
