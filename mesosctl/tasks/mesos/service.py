@@ -182,9 +182,14 @@ def _build_service_removal(program: str, facts: Facts) -> list[Resource]:
     # Stopping the agent's service would leave its tasks running, so the tasks are stopped first. `facts.enabled` lists
     # the services that mesosctl has enabled on the host.
     if program == AGENT and AGENT in facts.enabled:
-        functions = build_task_functions(facts)
+        function_definitions = build_task_functions(facts)
         name = f"tasks of {AGENT} have ended"
-        removals.insert(0, Command(name=name, check=f"{functions}! agent_has_work", apply=f"{functions}end_agent"))
+        removals.insert(
+            0,
+            Command(
+                name=name, check=f"{function_definitions}! agent_has_work", apply=f"{function_definitions}end_agent"
+            ),
+        )
     return removals
 
 

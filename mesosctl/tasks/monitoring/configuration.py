@@ -236,11 +236,11 @@ def _build_secret_files(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]
 
 
 def _make_rule_values(cluster: Cluster) -> Rules:
-    members = len(cluster.with_role(Role.ZOOKEEPER))
+    zookeeper_count = len(cluster.with_role(Role.ZOOKEEPER))
     has_workload_metrics = cluster.can(Capability.PROMETHEUS_METRICS) and cluster.with_role(Role.MARATHON)
     return Rules(
-        zookeepers=members,
-        majority=majority(members),
+        zookeepers=zookeeper_count,
+        majority=majority(zookeeper_count),
         masters=len(cluster.with_role(Role.MASTER)),
         agents=len(cluster.with_role(Role.AGENT)),
         marathon=marathon_service.get_framework_name(cluster) if cluster.with_role(Role.MARATHON) else "",
