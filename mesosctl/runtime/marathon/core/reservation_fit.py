@@ -1,8 +1,8 @@
 """Compares an instance's reservation with an app definition, to find what is missing and what is surplus.
 
-Each instance of an app with persistent volumes runs on resources that are reserved for it on one agent. When the
-definition changes, `resizing.py` uses `ReservationFit` to work out how that reservation must change. A reservation
-consists of the part that the instance's tasks use, and an *idle* part, which Marathon sees only in an offer.
+Each instance of an app with persistent volumes has a *reservation*: resources that Mesos keeps for the instance on one
+agent. When the definition changes, `resizing.py` uses `ReservationFit` to work out how the reservation must change. The
+instance's tasks use one part of the reservation. The rest is *idle*, and Marathon sees the idle part only in an offer.
 
 The functions at the end read and update the records that Marathon keeps of an instance's volumes.
 """
@@ -30,10 +30,10 @@ _ADDED_VOLUME_NAMESPACE = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")
 
 
 class ReservationFit:
-    """How an instance's reservation must change to fit the definition `spec`.
+    """Works out how an instance's reservation must change to fit the definition `spec`.
 
     The constructor computes everything. `idle` is the part of the reservation that no task uses. `free` has the agent's
-    unreserved resources, and `role` is the role that Marathon reserves for.
+    unreserved resources. `role` is the Mesos role for which Marathon reserves resources.
 
     Each need is met from `idle` first and then from `free`. The resources taken from `free` are listed in `to_reserve`.
     Needs that cannot be met are listed in `shortages` and `missing_ports`.
@@ -65,6 +65,7 @@ class ReservationFit:
         for name, volume in persistent_volumes(spec):
             self._allocate_disk(name, volume, existing.get(name))
 
+        # The resources of the running tasks are part of the reservation already, so only the difference must be found.
         needed, used = list_demands(spec), _list_demands_in_use(instance)
         for name in ("cpus", "mem", "disk", "gpus"):
             self._allocate_scalar(name, _sum_demands(needed, name) - _sum_demands(used, name))
@@ -112,13 +113,13 @@ class ReservationFit:
         return self.surplus.take_scalar(name, reserved, self._own_roles) or ()
 
     def _allocate_ports(self, needed: Sequence[int], held: set[int]) -> None:
-        """Set aside the `needed` ports, except for the ports `held` by the instance's tasks. Record any that are
-        missing.
+        """Set aside the `needed` ports, and record any that are missing.
 
-        In `needed`, 0 stands for any port.
+        In `needed`, 0 stands for any port. `held` are the ports of the instance's running tasks. They are in the
+        reservation already, so they need not be found.
         """
         fixed = set(needed) - {0}
-        # A held port that is not one of the fixed ports can be reused for a request for any port.
+        # Each 0 needs one arbitrary port. The held ports that are not needed as fixed ports can serve for that.
         any_port_count = needed.count(0) - len(held - fixed)
         ports_to_find = sorted(fixed - held) + [0] * any_port_count
 
@@ -153,7 +154,8 @@ def _sum_demands(demands: Iterable[Demand], name: str) -> float:
 def recorded_volumes(instance: Instance) -> tuple[VolumeRecord, ...]:
     """Return the records of the instance's volumes. A record's `path` is the name of its volume.
 
-    Records from before mesosctl 0.5 have no size. They get the size from the definition that the instance last ran.
+    Records that were written before mesosctl 0.5 have no size. For such a record, the size is taken from the definition
+    that the instance last ran.
     """
     sizes = defined_sizes(instance.app)
     volumes = instance.reservation.volumes if instance.reservation else ()
@@ -176,7 +178,8 @@ def existing_sizes(instances: Iterable[Instance]) -> VolumeSizes:
 def make_added_volume(instance: Instance, name: str) -> VolumeRecord:
     """Return the record of a volume that is added to the instance's existing reservation.
 
-    The volume's id is deterministic. A new leader therefore computes the same id, and does not create the volume twice.
+    The volume's id is derived from the reservation's id and the volume's name. So if another Marathon server becomes
+    the leader meanwhile, it computes the same id, and does not create the volume twice.
     """
     assert instance.reservation
     unique = uuid.uuid5(_ADDED_VOLUME_NAMESPACE, f"{instance.reservation.id}#{name}")
@@ -186,10 +189,11 @@ def make_added_volume(instance: Instance, name: str) -> VolumeRecord:
 def find_offered_volumes(
     instance: Instance, spec: RunSpec, idle: Iterable[Resource]
 ) -> tuple[VolumeRecord, ...] | None:
-    """Return the records of a stopped instance's volumes, with the sizes and disks that an offer shows.
+    """Return the records of a stopped instance's volumes, updated with each volume's size and disk from an offer.
 
-    `idle` is the part of the instance's reservation that is in the offer. Return None if the offer lacks a volume that
-    may hold data. A volume that was never used is included only if it is offered and `spec` still defines it.
+    `idle` is the part of the instance's reservation that is in the offer. A volume that a task has used may hold data.
+    If the offer lacks such a volume, return None. A volume that was never used is included only if it is in the offer
+    and `spec` still defines it.
     """
     offered, defined = volumes_by_id(idle), defined_sizes(spec)
     records = {volume.path: volume for volume in recorded_volumes(instance)}

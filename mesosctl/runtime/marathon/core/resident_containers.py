@@ -1,16 +1,16 @@
-"""Protects the data of Docker containers with persistent volumes from two ways of losing it.
+"""Prevents two kinds of data loss in the Docker containers of apps with persistent volumes.
 
 First, programs such as RabbitMQ store their data under the host name, and Docker chooses a random host name for each
 container. After a restart, the program would not find its data. So an instance gets a *lasting* host name at its first
-launch, and keeps it for all later containers. The name is made of the app's id and the lowest free number. An instance
-that is already running keeps the name that Docker gave it.
+launch, and keeps that name for all later containers. The name consists of the app's id and the lowest free number. An
+instance that is already running keeps the name that Docker gave it.
 
 Second, an image may declare a `VOLUME` at a path where the app mounts nothing. Docker then stores that path's data in
-an anonymous volume, which the next container does not get. `find_uncovered_volumes` reports such paths.
+an anonymous volume, which the next container does not get. Such a path is *uncovered*, and `find_uncovered_volumes`
+reports it.
 
-The host name and the `VOLUME`s of a running container come from the output of `docker inspect`. The Docker executor
-attaches that output to the task's status, both in mesosctl and in Apache Mesos. An app with persistent volumes is
-called *resident*.
+The host name and the `VOLUME`s of a running container come from the output of `docker inspect`. Mesos' Docker executor
+attaches that output to the task's status. In the code, `app.resident` means that the app has persistent volumes.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, RunSpec
 
 _LONGEST_STEM = 55
-"""The greatest length of a host name's part before the number. A whole host name has at most 63 characters."""
+"""The greatest length of the part of a host name before the number. A whole host name has at most 63 characters."""
 _HOSTNAME = re.compile(r"[A-Za-z0-9_.-]{1,64}")
 _MAX_REPORTED_VOLUMES = 10
 _MAX_REPORTED_PATH_LENGTH = 255
@@ -68,15 +68,20 @@ def assign_hostname(instance: Instance, app: RunSpec, siblings: Iterable[Instanc
 
 
 def hostname_at_launch(instance: Instance, app: RunSpec) -> str | None:
-    """Return the host name to pass to Docker, or None if the app sets a name itself or has no lasting host names."""
+    """Return the lasting host name that Marathon must pass to Docker, or None.
+
+    The result is None if the app's containers get no lasting host names, or if the app's own Docker parameters already
+    set the host name.
+    """
     return instance.hostname if has_lasting_hostname(app) and not _get_docker_parameter(app, "h", "hostname") else None
 
 
 def with_running_hostname(instance: Instance) -> Instance:
-    """Return the instance with the host name that Docker gave its container, if it should have a name and has none.
+    """Return the instance with its container's present host name recorded as the lasting host name.
 
-    Older releases of mesosctl launched instances without a lasting host name. Such an instance keeps its random name
-    from now on, because its data may be stored under that name.
+    This is for instances that an older release of mesosctl launched without a lasting host name. Such an instance keeps
+    Docker's random name from now on, because its data may be stored under that name. An instance that already has a
+    lasting host name, or needs none, is returned unchanged.
     """
     if instance.hostname or not has_lasting_hostname(instance.app):
         return instance
@@ -85,12 +90,13 @@ def with_running_hostname(instance: Instance) -> Instance:
 
 
 def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
-    """Return the `VOLUME` paths of a resident app's image where the app mounts nothing.
+    """Return the `VOLUME` paths of the app's image where the app mounts nothing.
 
-    The paths are known only if one of the instances runs that image.
+    Only apps with persistent volumes are checked. The paths are known only if one of the instances runs that image.
 
-    Take `VOLUME /var/lib/db`. A mount at `/var/lib` does not cover it, because Docker puts an anonymous volume on top.
-    A mount at `/var/lib/db/data` does cover it, because the app's author has chosen which part to keep.
+    For example, an image declares `VOLUME /var/lib/db`. A mount at `/var/lib` does not cover this path, because Docker
+    still mounts an anonymous volume at `/var/lib/db`. A mount at `/var/lib/db/data` counts as covering the path,
+    because the app's author has chosen which part to keep.
     """
     if not (app.resident and isinstance(app, App) and _get_image(app)):
         return []

@@ -1,28 +1,29 @@
-"""Stops, moves and resets instances with persistent volumes, so that a client can copy their data.
+"""Stops and moves instances with persistent volumes, so that a client can copy their data.
 
 An instance with persistent volumes is called *resident*. Its tasks always run on its *site*: a reservation on one
-agent, including the volumes. An instance is *suspended* if its app was scaled down. It is then stopped, but keeps its
-site.
+agent, including the volumes. If the app is scaled down, the instance is *suspended*: it is stopped, but keeps its site.
 
 Marathon never sees the data. A client of the API copies the data, and meanwhile keeps the instance stopped with a
-*hold*. A hold usually has a *lease*, a time limit that the client must keep renewing. An instance's `incarnation`
-increases whenever its task ends. So an unchanged incarnation proves that no task has run and exited during a copy.
+*hold*. A hold usually has a *lease*, a time limit that the client must keep renewing. An instance's `incarnation` is a
+counter that increases whenever its task ends. If the incarnation is unchanged after the copying, no task has run and
+exited in the meantime.
 
-To move an instance to another agent, the client takes the first four of these steps. Each changes one stored record.
+To move an instance to another agent, the client takes the first four of these steps. Each step is one atomic write to
+Marathon's store. "The copy" means the volumes on the new agent.
 
     move      A second site, the *spare*, is reserved on another agent. The task keeps running.
     hold      The task is killed, and no new task starts. The client now copies the data to the spare.
-    switch    Site and spare change places, and the hold ends. Refused if a task has run since the copy began.
+    switch    Site and spare change places, and the hold ends. Refused if a task has run since the copying began.
     finish    The old site is released. Refused until the instance is healthy or suspended.
     cancel    The instance stays on the old site or returns to it. Refused if a process may have started on the copy.
 
 If the host of an instance's volumes is lost, there are two ways to go on:
 
-    give_up       The instance is removed, and its successor starts with empty volumes.
+    give_up       The instance is removed, and a new instance starts with empty volumes.
     start_over    The instance is held and gets new volumes, which the client fills from a backup.
 
-An instance has one site and at most one task, so it never runs on both copies of its data, even if Marathon's leader
-changes. A client may safely repeat any step.
+An instance has one site and at most one task. So it never runs on the original and the copy at once, even if another
+Marathon server becomes the leader. A client may safely repeat any step.
 """
 
 from __future__ import annotations
@@ -64,8 +65,8 @@ class ResidentConflict(Refusal):
 class ResidentInstances:
     """Carries out the steps of holds and moves. A step that is not allowed raises ResidentConflict.
 
-    `is_healthy` tells whether a running instance passes its health checks. `passes_readiness` tells whether the
-    instance has passed its readiness checks, and starts these checks if necessary.
+    The callback `is_healthy` tells whether a running instance passes its health checks. The callback `passes_readiness`
+    tells whether the instance has passed its readiness checks, and starts these checks if necessary.
     """
 
     def __init__(
@@ -131,16 +132,15 @@ class ResidentInstances:
         )
 
     def lost_volumes(self) -> list[LostVolume]:
-        """Return a `LostVolume` for each app or pod that has lost volumes and whose data has not been restored
-        since.
-        """
+        """Return a `LostVolume` for each app or pod that has lost volumes, unless its data has been restored since."""
         losses = []
         for app_id in sorted(self._history.ids()):
             if event := self._history.last_volume_loss(app_id):
                 successors = (
                     instance for instance in self._instances.list_by_app(app_id) if instance.created >= event.at
                 )
-                # A successor that has no task now has run before if its incarnation is above the initial 1.
+                # The successors are the instances created after the loss. The incarnation starts at 1, so a higher
+                # number shows that a successor has already run a task.
                 has_started = any(instance.task or instance.incarnation > 1 for instance in successors)
                 losses.append(LostVolume(app=app_id, at=event.at, message=event.message, has_started=has_started))
         return losses
@@ -156,12 +156,13 @@ class ResidentInstances:
         self.hold(instance, hold)
 
     def hold(self, instance: Instance, hold: Hold, incarnation: int | None = None) -> None:
-        """Hold the instance: kill its task and start no other. If the instance is held already, renew the lease.
+        """Hold the instance: kill its task and start no new task. If the instance is held already, renew the lease.
 
-        A client passes the `incarnation` that it saw when the instance stopped. The request is then refused if a task
-        has started since.
+        When renewing, a client passes the `incarnation` that it saw when the instance stopped. The request is then
+        refused if a task has started since.
         """
-        # With two holders, the first to finish would start the task while the other is still copying.
+        # The reason identifies the client. If two clients held the instance, the first to finish would start the task
+        # while the other is still copying.
         if instance.hold and instance.hold.reason != hold.reason:
             raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
         # Marathon cannot kill an unreachable task, only forget it. The task could still be writing during the copy.
@@ -177,8 +178,9 @@ class ResidentInstances:
             message = f"instance on {instance.agent.host} stopped for {hold.reason}"
             self._history.record_incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
-            # Kill only after the hold is stored. A launch is sent to the master only after it is stored too, so an
-            # earlier launch may still be unsent. The kill must not reach the master before that launch.
+            # Kill only after the hold is stored. A launch of this instance may still be waiting for its own write to
+            # the store, and is sent to the master only afterwards. Writes finish in order, so the kill cannot overtake
+            # that launch.
             self._instances.put(_replace(instance, hold=hold), lambda: self._kill_if_held(instance.id), quiet=True)
         if instance.site is None:
             # The instance has no volumes yet. Ask for offers, so that the launcher can reserve a site.
@@ -199,10 +201,10 @@ class ResidentInstances:
             self._put_released(instance)
 
     def set_hostname(self, instance: Instance, hostname: str) -> None:
-        """Set the container's host name of a held instance.
+        """Set the host name that a held instance's container will have.
 
-        Some programs store their data under the host name. Restored data therefore needs the host name that it was
-        written with.
+        Some programs store their data under the host name. So a container that gets restored data needs the host name
+        under which the data was written.
         """
         if instance.hold is None or instance.task:
             raise ResidentConflict(instance, "is not held stopped")
@@ -227,8 +229,8 @@ class ResidentInstances:
             raise ResidentConflict(instance, f"still has a task on {host}")
 
         if instance.task:
-            # The task is unreachable, so this kill only makes Marathon forget it. The process is killed if its host
-            # returns.
+            # The task is unreachable, so this kill only makes Marathon forget the task. The process is killed if its
+            # host returns.
             self._lifecycle.kill(instance)
             instance = self._instances.get(instance.id) or instance
         # The hold and the loss of the volumes are stored in one record, so no leader launches the instance on empty
@@ -238,7 +240,7 @@ class ResidentInstances:
         self._launcher.look_for_site()
 
     def note_filled(self, instance: Instance) -> None:
-        """Record that the instance's volumes have been filled. Its app is then no longer reported by `lost_volumes`."""
+        """Record that a client has restored data into the instance's volumes. `lost_volumes` then omits the app."""
         self._history.note_filled_volumes(instance)
 
     def _put_released(self, instance: Instance) -> None:
@@ -259,8 +261,9 @@ class ResidentInstances:
             self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire_lease(instance_id))
 
     def _expire_lease(self, instance_id: str) -> None:
-        """End a hold that was not renewed. The client is presumably gone, so also abandon a move that has not
-        switched.
+        """End a hold that was not renewed.
+
+        The client is presumably gone. So a move is abandoned too, unless the instance has already switched to the copy.
         """
         del self._leases[instance_id]
         if instance := self._instances.get(instance_id):
@@ -284,11 +287,11 @@ class ResidentInstances:
             self._launcher.look_for_site()
 
     def switch(self, instance: Instance, incarnation: int, agent_id: str) -> None:
-        """Make the spare the instance's site, now that the data has been copied to it, and end the hold.
+        """Make the spare the instance's site, now that the data has been copied to the spare, and end the hold.
 
-        `agent_id` is the agent of the spare. `incarnation` is the instance's incarnation at the time of the copy. It is
-        stored as `move.switched_at`, which is therefore not a time. It numbers the first task that may write to the
-        copy.
+        `agent_id` is the agent of the spare. `incarnation` is the instance's incarnation during the copying, and so
+        also identifies the first task that may write to the copy. This number is stored as `move.switched_at`, which
+        despite its name is not a time.
         """
         stage, site, spare = _get_move_stage(instance), instance.site, instance.spare
         # The client may repeat a request whose answer was lost.
@@ -312,7 +315,8 @@ class ResidentInstances:
             return
         if _get_move_stage(instance) is not MoveStage.SWITCHED:
             raise ResidentConflict(instance, "still uses its old volumes")
-        # The original is kept until the copy has proved usable. A suspended instance has no task to prove that.
+        # The original volumes are kept until a healthy task has shown that the copy is usable. A suspended instance has
+        # no task, so it is exempt.
         if not self._is_ready(instance) and not instance.suspended:
             raise ResidentConflict(instance, "is not healthy on its new volumes")
         self._abandon_spare(instance)
@@ -333,8 +337,9 @@ class ResidentInstances:
     def give_up(self, instance: Instance, host: str) -> None:
         """Give up the instance's volumes on this host, whether they are its spare or its site.
 
-        If the site is lost just after a switch, the instance returns to its original volumes, provided that they are
-        still up to date. In any other case, losing the site removes the instance, and a new instance replaces it.
+        Giving up the spare only ends the move. If the site is given up just after a switch, the instance returns to its
+        original volumes, provided that those are still up to date. In any other case, giving up the site removes the
+        instance, and a new instance replaces it.
         """
         site, spare = instance.site, instance.spare
         if spare and spare.agent.host == host:
@@ -349,8 +354,9 @@ class ResidentInstances:
     def _abandon_spare(self, instance: Instance) -> None:
         """End the move and forget the spare.
 
-        A reservation can only be released when it is offered. But the spare's agent is leaving the cluster, and may
-        never make another offer. So Marathon asks for offers once, instead of asking until the reservation is released.
+        A reservation can only be released when it is offered. But the spare's agent is usually being removed from the
+        cluster or is already lost, and may never make another offer. So Marathon asks for offers once, instead of
+        asking until the reservation is released.
         """
         self._instances.put(_replace(instance, move=None, spare=None), quiet=True)
         self._launcher.look_for_reservation()
@@ -397,7 +403,7 @@ def _require_unused_since(instance: Instance, incarnation: int) -> None:
 
 
 def _awaits_first_start(instance: Instance) -> bool:
-    """Return whether the instance has switched to a copy on which no process is known to have started."""
+    """Return whether the instance has switched to the copy, and no process is known to have started there yet."""
     if instance.move is None or instance.move.switched_at != instance.incarnation:
         return False
     return all(task.started_at is None for task in instance.tasks)
@@ -406,8 +412,7 @@ def _awaits_first_start(instance: Instance) -> bool:
 def _get_launch_error(instance: Instance) -> str:
     """Return why the instance's first start on the copy has failed, or "".
 
-    `instance.crashes` describes the last crash. If that crash happened on another agent, it dates from before the move,
-    and is ignored.
+    `instance.crashes` describes the last crash. A crash on another agent dates from before the move, and is ignored.
     """
     crashes, agent = instance.crashes, instance.agent
     if _awaits_first_start(instance) and crashes and agent and crashes.task.agent_id == agent.id:

@@ -52,9 +52,12 @@ from mesosctl.shared.marathon_model import Pod, RunSpec
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 KEEP_SECONDS = 60.0
-"""How long a surplus stays reserved after a deployment, in case its client still rolls it back."""
+"""How long a surplus stays reserved after a deployment, in case the user still rolls the deployment back."""
 _ATTEMPTS_UNTIL_REFUSED = 3
-"""An operation that has been sent this often is assumed to be refused, since Mesos does not report refusals."""
+"""After an operation has been sent this often without effect, the master is assumed to refuse it.
+
+Mesos does not report that it has refused an operation.
+"""
 _Operation = Offer.Operation
 
 
@@ -69,12 +72,12 @@ class _ResizeStage(Enum):
 
 @dataclass
 class _Resize:
-    """What offers have shown about one reservation.
+    """The progress of resizing one reservation, as far as offers have shown it.
 
     `situation` combines the reservation's id, the task's id, and the needs of the definition. When any of these
-    changes, a new `_Resize` begins, and `since` is that time. `obstacle` tells users why the reservation cannot grow.
-    `operation` is the type of the last operation that was sent, and `attempts` counts how often in a row that type was
-    sent.
+    changes, a new `_Resize` replaces this one. `since` is when this `_Resize` began. `obstacle` tells users why the
+    reservation cannot grow. `operation` is the type of the last operation that was sent, and `attempts` counts how
+    often in a row that type was sent.
     """
 
     situation: object
@@ -114,7 +117,7 @@ class Resizer:
         self._deployed_at: dict[str, float | None] = {}
         """For each resident app, when its last deployment ended, or None during a deployment.
 
-        If the app was not deployed under this leader, it is the time when this leader first reviewed the app.
+        If this Marathon leader has seen no deployment of the app, the value is the time of the first call of `review`.
         """
 
     @property
@@ -159,7 +162,8 @@ class Resizer:
     def is_unfinished(self, instance: Instance) -> bool:
         """Return whether the instance's reservation or volumes still have to grow before its next start.
 
-        mesosctl warns about such instances before a downgrade, because a Marathon without resizing cannot start them.
+        mesosctl warns about such instances before a downgrade. The Marathon of an older release cannot resize
+        reservations, and so could not start them.
         """
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
         defined = defined_sizes(self._definition(instance)) if sizes else {}
@@ -174,17 +178,17 @@ class Resizer:
     def seconds_waited(self, lacking: Instance) -> float:
         """Return how long the instance has waited for its reservation to grow.
 
-        `needs_larger_reservation` must be true for it.
+        Call this only for an instance for which `needs_larger_reservation` is true.
         """
         return self._clock.monotonic() - self._resizes[lacking.id].since
 
     def use_offer(
         self, remaining: RemainingOffer, framework_id: str, most: int
     ) -> tuple[RemainingOffer, list[_Operation]]:
-        """Take the next step for each reservation on the offer's agent, until there are `most` operations.
+        """Take the next step for each reservation on the offer's agent, until there are `max_operations` operations.
 
-        Return the rest of the offer, and the operations. A reservation that is being changed or is still too small is
-        removed from the rest, so that no task is launched on it.
+        Return the rest of the offer, and the operations. If a reservation is being changed or is still too small, it is
+        left out of the returned offer, so that no task is launched on it.
         """
         operations: list[_Operation] = []
         for instance in self._list_instances_on_agent(remaining):
@@ -200,7 +204,7 @@ class Resizer:
         return remaining, operations
 
     def _list_instances_on_agent(self, remaining: RemainingOffer) -> list[Instance]:
-        """Return the instances that have idle resources in the offer, or are being resized on its agent."""
+        """Return the instances that have idle resources in the offer, or are being resized on the offer's agent."""
         offered = filter(None, map(self._instances.find_by_reservation, remaining.reserved))
         instances = {instance.id: instance for instance in offered}
         for id, resize in self._resizes.items():
@@ -263,17 +267,17 @@ class Resizer:
         instance.
         """
         if instance.task:
-            # The resources of a task that has just ended are idle too, and must not be mistaken for a surplus. The
-            # offer may arrive before the task's status update. An offered volume shows that the task has ended. For a
-            # pod, single containers can end without such a sign, so a pod is skipped unless it is already being
-            # resized.
+            # An offer may arrive before the status update that reports a task's end. The ended task's resources are
+            # then idle, and must not be mistaken for a surplus. If the offer contains one of the instance's volumes,
+            # the task has ended. But one container of a pod can end while the volumes stay in use, and the offer does
+            # not reveal that. So a pod is skipped unless it is already being resized.
             has_ended = any(volume.id in volumes_by_id(idle) for volume in recorded_volumes(instance))
             may_have_ended_in_part = isinstance(instance.app, Pod) and instance.id not in self._resizes
             return None if has_ended or may_have_ended_in_part else instance
 
         if instance.suspended and self._deployed_at.get(instance.app_id) is None:
-            # A suspended instance is stopped, but keeps its volumes. A volume can never shrink again, so these volumes
-            # do not grow while a deployment is running and might still be rolled back.
+            # A suspended instance is stopped, but keeps its volumes. Do not grow its volumes while a deployment is
+            # running. The deployment might still be rolled back, and a volume can never shrink again.
             return None
         if instance.move and instance.hold:
             # The instance is stopped for a move to another agent, and its volumes are being copied.
@@ -313,7 +317,7 @@ class Resizer:
         )
 
     def _set_stage(self, instance: Instance, resize: _Resize, stage: _ResizeStage) -> None:
-        """Set the stage of a resize. If the stage has changed, have the app reconciled."""
+        """Set the stage of a resize. If the stage has changed, make Marathon decide again what to launch and kill."""
         if stage is not resize.stage:
             resize.stage = stage
             self._instances.report_app_changed(instance.app_id)
@@ -342,9 +346,7 @@ class Resizer:
         return resize
 
     def _has_changed_needs(self, instance: Instance) -> bool:
-        """Return whether the instance's next definition needs other resources or volumes than its current
-        definition.
-        """
+        """Return whether the instance's next definition needs other resources or volumes than it uses now."""
         spec = self._definition(instance)
         return spec is not instance.app and _summarize_needs(spec) != _summarize_needs(instance.app)
 

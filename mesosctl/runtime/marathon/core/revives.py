@@ -1,13 +1,14 @@
 """Decides when Marathon sends a *revive*, the call that asks the Mesos master to send offers again.
 
-The master does not offer resources again that Marathon has declined. While Marathon has suppressed offers, the master
-offers nothing at all. So each launch begins with a revive, which should not be delayed. But a revive makes the master
-offer every agent again, which is expensive in a large cluster. A requested revive is therefore sent immediately, except
-in three cases:
+The master withholds the resources that Marathon has declined. While Marathon has suppressed offers, the master offers
+nothing at all. So each launch begins with a revive, which should not be delayed. But a revive makes the master offer
+every agent again, which is expensive in a large cluster. A requested revive is therefore sent immediately, except in
+three cases:
 
-- Marathon has answered no offers since the last revive. The master is then holding nothing back, so another revive
-  would be useless. In this way, requests that arrive together share one revive.
-- The request is for the retry of a failed app. Crash loops cause at most one revive a second, however many apps crash.
+- Marathon has answered no offers since the last revive. So it has declined nothing, and another revive would bring no
+  more offers. In this way, requests that arrive together share one revive.
+- The request is for relaunching an app that has failed. Such requests cause at most one revive a second, however many
+  apps crash.
 - Marathon has recently declined too many offers. Each declined offer is charged to a *budget*, a token bucket that
   refills at a fixed rate. The next revive waits while the budget is overdrawn.
 
@@ -23,7 +24,11 @@ from mesosctl.runtime.clock import Clock, Timer
 
 _RETRY_SECONDS = 1.0
 _LONGEST_PAUSE = 5.0
-"""The longest that a request waits after the previous revive. Without a limit, a lost revive would block all others."""
+"""The longest that a request waits after the previous revive.
+
+If a revive is lost, no offers arrive that Marathon could answer. Without this limit, the next revive would wait
+forever.
+"""
 _DECLINES_PER_SECOND, _DECLINES_AT_ONCE = 200, 1000
 """The budget's refill rate and its capacity. A declined offer costs the master and Marathon a millisecond or two."""
 
@@ -32,7 +37,7 @@ class Revives:
     """Calls `revive` when a revive is both requested and allowed. Times are on the monotonic clock.
 
     `interval` is the value of `--min_revive_offers_interval`, if that is set. An app that has failed must wait for a
-    backoff before its next launch. `delays` returns the time at which each such backoff ends.
+    backoff before its next launch. The callback `delays` returns the end time of each such backoff.
     """
 
     def __init__(
@@ -50,7 +55,7 @@ class Revives:
         self._answered = False
         """Whether any offers have been answered since the last revive."""
         self._budget_full_at = -inf
-        """When the budget will be completely refilled."""
+        """When the budget will be completely refilled. The budget's level is not stored, but follows from this time."""
         self._timer: Timer | None = None
 
     def request(self, delay_ends: float = 0.0) -> None:
@@ -69,7 +74,7 @@ class Revives:
             self._schedule()
 
     def record_answers(self, declined: int) -> None:
-        """Note that the master has received answers to some offers, and charge the declined ones to the budget."""
+        """Note that Marathon has answered some offers, and charge the number of `declined` offers to the budget."""
         now = self._clock.monotonic()
         full_at = max(self._budget_full_at, now) + declined / _DECLINES_PER_SECOND
         # Limit the overdraft, so that it is always repaid within `_LONGEST_PAUSE`.
@@ -109,8 +114,8 @@ class Revives:
             self._timer = self._clock.after(wait, self._send)
 
     def _send(self) -> None:
-        """Send a revive. If some apps are still in their backoff, request another revive for when the first backoff
-        ends.
+        """Send a revive. If some apps are still in their backoff, request the next revive for the earliest backoff
+        end.
         """
         self._timer = None
         self._requested_send_time = inf

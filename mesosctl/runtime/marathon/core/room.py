@@ -1,7 +1,8 @@
-"""Works out whether an app's new instances would fit on the agents, either beside the old instances or instead.
+"""Works out whether an app's new instances would fit on the agents, with or without stopping old instances.
 
-This module simulates launches on the agents' last offers, and changes nothing. During an upgrade, `giving_way.py` asks
-it whether stopping an old instance would help. `diagnosis.py` uses it to explain why the new instances are waiting.
+This module simulates launches on the agents' last offers, and changes nothing. During an upgrade, `giving_way.py` uses
+the simulation to find out whether stopping an old instance would help. `diagnosis.py` uses the simulation to explain
+why the new instances are waiting.
 """
 
 from __future__ import annotations
@@ -22,8 +23,8 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 class RoomForApp:
     """The room that the agents have for new instances of one app.
 
-    `offers` show what is free. An agent without an offer is assumed to be full. `placed` counts the app's existing
-    instances on each agent, which the placement constraints need.
+    `offers` are the agents' last offers, which show the free resources. An agent without an offer is assumed to be
+    full. `placed` counts the app's existing instances on each agent, for checking the placement constraints.
     """
 
     def __init__(
@@ -50,8 +51,9 @@ class RoomForApp:
                 placed.add_new(offer.agent)
                 offers.append(offer._replace(pool=match.left))
             elif match == (Reason.CONSTRAINT,):
-                # Only a constraint ruled out this offer. With GROUP_BY, the offer may be allowed once other groups of
-                # agents have more instances, so keep it. An offer that fails for any other reason is dropped.
+                # Only a constraint ruled out this offer. GROUP_BY spreads instances evenly over groups of agents, so it
+                # may allow the offer once other groups have more instances. Keep the offer for that case. An offer that
+                # fails for any other reason is dropped.
                 misses += 1
                 offers.append(offer)
         return count <= 0
@@ -65,6 +67,8 @@ class RoomForApp:
         for instance in stopped:
             if agent := instance.agent:
                 offer = offers.get(agent.id) or self._offers.get(agent.id) or _make_empty_offer(agent)
+                # Add the instance's resources to the offer's. `to_unallocated` removes the mark that says which role
+                # the resources were offered to, so that both sets can be added.
                 unused = Resources.from_messages(offer.pool.resources()).to_unallocated()
                 free = unused + self._sum_used_resources(instance)
                 offers[agent.id] = offer._replace(pool=ResourcePool(free.to_messages(Form.REFINED)))

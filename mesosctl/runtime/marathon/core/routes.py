@@ -1,9 +1,10 @@
 """Computes the routes for the ingress, the HAProxy that sends outside requests to Marathon's apps.
 
-An app asks for a *route* to one of its ports through labels. Each route *claims* host names and a service port (a port
-on which the ingress listens). If several apps make the same claim, only one app gets it: see `_rank_by_seniority`.
-`RouteTable` decides these conflicts, and adds to each route its *upstreams*, the tasks that can take requests. The
-ingress fetches the result from Marathon, and reports back what it serves. `serving.py` compares the two.
+Through its labels, an app asks for a *route* to one of its ports. Each route *claims* host names and a service port (a
+port on which the ingress listens). If several apps make the same claim, only one app wins, and is the claim's *holder*:
+see `_rank_by_seniority`. `RouteTable` decides these conflicts, and adds to each route its *upstreams*, the tasks that
+can take requests. The ingress fetches the routes from Marathon, and reports back what it serves. `serving.py` compares
+that report with the routes.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ _replace = msgspec.structs.replace
 
 
 class RouteSource(Protocol):
-    """The state from which routes are derived. The class `Marathon` implements this."""
+    """The state from which routes are derived. The class `Marathon` implements this.
+
+    `root` is the tree of all definitions. `specs` has the definitions of all apps and pods, by id.
+    """
 
     @property
     def root(self) -> Group: ...
@@ -51,12 +55,12 @@ class AppRoutes(NamedTuple):
     exposure: Exposure
     """The routes that the app's labels ask for."""
     lost: dict[IngressClaim, str]
-    """The app's claims that another app has won. The value is the winner's id."""
+    """The app's claims that another app has won. The value is the holder's id."""
     private_ports: set[int]
-    """The indexes of the app's ports for which `publishes_port` is turned off in the route that the ingress gets.
+    """The indexes of the app's ports whose service port must not be public.
 
-    Either the app's own labels do not ask for a public service port, or the labels of another app in the same
-    `HAPROXY_DEPLOYMENT_GROUP` prevent it.
+    Either the app's own labels do not ask for a public service port, or the labels of another app with the same
+    `HAPROXY_DEPLOYMENT_GROUP` label prevent that. The ingress gets these routes with `publishes_port` turned off.
     """
 
     @property
@@ -78,7 +82,8 @@ class AppRoutes(NamedTuple):
 class LiveRoute(NamedTuple):
     """A route as it is sent to the ingress.
 
-    `revision` has hashes of the route. The ingress reports them back to confirm that it serves this version.
+    `revision` has hashes of the route. The ingress reports the hashes back to confirm that it serves this version of
+    the route.
     """
 
     route: IngressRoute
@@ -95,18 +100,20 @@ class RouteTable:
 
     @property
     def apps(self) -> Mapping[str, AppRoutes]:
+        """The routes of each app, by app id. They are computed again if the tree of definitions has changed."""
         if self._root is not self._workloads.root:
             self._root, self._apps = self._workloads.root, self._settle_claims()
         return self._apps
 
     def make_live_route(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
-        """Return a requested route as the ingress gets it: with its tasks, and without the claims that other apps
-        won.
+        """Return a requested route as the ingress gets it: with its upstreams, and without the claims that it has
+        lost.
         """
         hosts = tuple(host for host in requested.hosts if not app_routes.find_holder(requested, f"host name {host}"))
         port = None if app_routes.find_holder(requested, f"port {requested.port}") else requested.port
         publishes_port = requested.publishes_port and requested.index not in app_routes.private_ports
-        # The layout is the route without its tasks and their number, so scaling does not change its digest.
+        # The layout is the route without its upstreams and the number of instances. So scaling the app does not change
+        # the layout's hash.
         layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
 
         upstreams = tuple(sorted(self._list_upstreams(layout), key=lambda upstream: upstream.task))
@@ -125,9 +132,9 @@ class RouteTable:
             exposure = cached.exposure if cached and cached.app is app else compute_exposure(app)
 
             lost = {}
-            # A route with an invalid label is not served (`refused`). It still wins its claims, so that no other app
-            # can take them. Routes with the same `owner` do not conflict: they belong to one port of one app or
-            # deployment group.
+            # `refused` has the routes with an invalid label, which are not served. Such a route still wins its claims,
+            # so that no other app can take them. A route's `owner` names one port of one app or deployment group.
+            # Routes with the same owner may share a claim.
             for route in (*exposure.refused, *exposure.routes):
                 for claim in sorted(route.claims):
                     holder = holders.setdefault(claim, route)
@@ -150,8 +157,8 @@ class RouteTable:
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
     """Add the lost claims and private ports of apps that have the same `HAPROXY_DEPLOYMENT_GROUP` label.
 
-    The ingress serves such apps together, as in a blue-green release. `resolve_members` decides which claims each app
-    of the group gets.
+    The ingress serves the apps of such a deployment group together, as in a blue-green release. `resolve_members`
+    decides which claims each app of the group gets.
     """
     routes = (route for app_routes in apps.values() for route in app_routes.exposure.routes)
     for member in resolve_members(routes):
@@ -163,7 +170,10 @@ def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
 
 
 def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
-    """Return the sort key for competing claims: apps with ingress labels first, then the oldest configuration.
+    """Return the sort key for apps that make the same claim. The first app wins.
+
+    Apps with ingress labels come first. Among equals, the app whose definition has been unchanged the longest comes
+    first, where scaling does not count as a change.
 
     In a cluster with an ingress, the API refuses a definition with a conflicting claim. So conflicts only exist between
     apps that were defined before the ingress was added.
@@ -173,10 +183,10 @@ def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
 
 
 def _is_probed(app: App, route: IngressRoute) -> bool:
-    """Return whether the ingress should test this port, because the definition shows that the app listens there.
+    """Return whether the ingress should test the route's port, because the app is known to listen there.
 
-    A health check of the port (`route.checked`), an ingress label or a container port is such evidence. Merely having a
-    port is not, because apps get a port by default, and many never use it.
+    Evidence for that is a health check of the port (`route.checked`), an ingress label, or a container port. Merely
+    having a port is no evidence, because apps get a port by default, and many never use it.
     """
     if route.checked or has_labels(app):
         return True
@@ -204,7 +214,7 @@ def _find_task_address(instance: Instance, index: int) -> tuple[str, int] | None
 def _compute_digest(value: object) -> str:
     """Return a short hash of the value.
 
-    The ingress never computes this hash, but only reports it back. So a later release may change the algorithm. The
-    algorithm must be allowed in FIPS mode.
+    The ingress never computes this hash, but only reports it back. So a later release of mesosctl may change the
+    algorithm. Hosts in FIPS mode forbid some algorithms, such as MD5, so those must not be chosen.
     """
     return hashlib.sha256(msgspec.json.encode(value)).hexdigest()[:12]

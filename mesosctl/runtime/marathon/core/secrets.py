@@ -1,14 +1,14 @@
-"""The secrets that Marathon stores for apps, such as passwords, and their decryption at each launch.
+"""Stores secrets for Marathon's apps, such as passwords, and decrypts them at each launch.
 
-A secret is stored *sealed*, which means encrypted with AES-256-GCM. It can only be decrypted under its own name. The
-stored record also keeps the previous value, for a rollback. `SecretStore` decrypts the values for a launch, and
-computes the new record when a value is set.
+A secret is stored *sealed*, which means encrypted with AES-256-GCM. The secret's name is part of the encryption, so a
+record that is copied to another name cannot be decrypted. The record also keeps the previous value, for a rollback.
+`SecretStore` decrypts the values for a launch, and computes the new record when a value is set.
 
-A task gets the values that are current at its launch, and keeps them. So a task's launch time shows which value it has,
-and nothing about secrets has to be stored with the task.
+A task gets the values that are current at its launch, and keeps them. So a task's launch time shows which value the
+task has, and nothing about secrets has to be stored with the task.
 
-`spec` is the definition of an app or a pod. Its `secrets` field gives a *local name* to each stored secret that it
-uses. The definition's variables and volumes refer to secrets by these local names.
+`spec` is the definition of an app or a pod. Its `secrets` field gives a *local name* to each stored secret that the app
+or pod needs. The definition's variables and volumes refer to secrets by these local names.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ SecretValues = Mapping[str, Secret]
 """The decrypted values for one definition, by their local names."""
 NO_SECRETS: SecretValues = MappingProxyType({})
 _MIN_CHANGE_INTERVAL = 0.002
-"""The least time between two changes of a secret, because clients tell changes apart by their times."""
+"""The minimum seconds between two changes of a secret. Clients tell changes apart by their timestamps."""
 
 
 class SealedSecret(msgspec.Struct, frozen=True):
@@ -51,12 +51,12 @@ class SealedSecret(msgspec.Struct, frozen=True):
     changed: float = msgspec.field(name="changed")
     """When this value was set."""
     by: str | None = msgspec.field(name="by", default=None)
-    """The user who set this value, if known."""
+    """The account that set this value, if known."""
     periods: tuple[tuple[float, float], ...] = msgspec.field(name="periods", default=())
     """The start and end of each earlier period in which this was the current value.
 
-    A value can become current more than once, as after a rollback. A period is kept only while a task from that period
-    still exists.
+    A value can become current more than once, as after a rollback. A period is kept only while a task that was launched
+    in that period still exists.
     """
     previous: SealedSecret | None = msgspec.field(name="previous", default=None)
     """The value that a rollback returns to. Its own `previous` is always None."""
@@ -69,7 +69,7 @@ class SealedSecret(msgspec.Struct, frozen=True):
 
 
 class SecretUsers(NamedTuple):
-    """The ids of the apps and pods that use a secret, grouped by the value that their tasks were launched with."""
+    """The "users" of a secret: the ids of the apps and pods that use it, grouped by the value that their tasks have."""
 
     outdated: set[str]
     """Apps and pods with a task that does not have the current value."""
@@ -110,9 +110,9 @@ class SecretStore:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
         """The stored secrets, by name. The caller updates this whenever it stores a secret."""
         self.list_other_specs: Callable[[], Iterable[RunSpec]] = tuple
-        """Returns definitions that may use secrets but are not apps or pods, such as jobs. By default there are none.
+        """A callback that returns the definitions of jobs, which can use secrets too. The default returns nothing.
 
-        The API consults this so that it does not remove a secret that is in use.
+        The API calls it in order not to remove a secret that is in use.
         """
         self._keys = keys
         self._apache_mesos = apache_mesos
@@ -156,7 +156,7 @@ class SecretStore:
         return None
 
     def list_outdated_names(self, spec: RunSpec, launched_at: float) -> list[str]:
-        """Return the names of the definition's secrets that have changed since one of its tasks was launched."""
+        """Return the names of the definition's secrets whose value differs from the value at the time `launched_at`."""
         names = {name for _, name in secret_sources(spec) if name in self.sealed}
         return sorted(name for name in names if not _is_current(self.sealed[name], launched_at))
 
@@ -166,8 +166,9 @@ class SecretStore:
         """Return the record to store when a secret is set to `value`.
 
         The record includes the value for a rollback, which is normally the value being replaced. `launches` are the
-        existing tasks that use the secret, and `by` is the user who sets it. Setting the current value again changes
-        nothing, so no app becomes outdated. Raise UnavailableSecretError if the value cannot be encrypted.
+        existing tasks that use the secret, and `by` is the account that sets the value. Setting the current value again
+        keeps the time of the last change, so no app becomes outdated. Raise UnavailableSecretError if the value cannot
+        be encrypted.
         """
         current = self.sealed.get(name)
         if current is None:
@@ -203,8 +204,9 @@ class SecretStore:
         return SealedSecret(secret_cipher.fingerprint(key), secret_cipher.encrypt(key, name, value), now, by)
 
     def _read_value_for(self, spec: RunSpec, name: str) -> bytes:
-        """Return a secret's value. Raise UnavailableSecretError if the definition puts a binary value into a
-        variable.
+        """Return a secret's value, or raise UnavailableSecretError.
+
+        A binary value is refused if the definition puts the secret into an environment variable.
         """
         value = self._read_value(name)
         if is_variable(spec, name) and not is_text(value):
@@ -261,7 +263,9 @@ def _is_current(sealed: SealedSecret, launched_at: float) -> bool:
 
 
 def _prune_periods(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSecret:
-    """Return the secret with only those periods in which an existing task was launched, so the record stays small."""
+    """Return the secret with only those `periods` in which an existing task was launched. This keeps the record
+    small.
+    """
     periods = ((start, end) for start, end in sealed.periods if any(start <= launch.at < end for launch in launches))
     return replace(sealed, periods=tuple(periods))
 
