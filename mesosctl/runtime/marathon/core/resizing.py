@@ -175,15 +175,15 @@ class Resizer:
         """Return why the instance's reservation cannot grow, if an offer has shown a reason."""
         return self._resizes[instance.id].obstacle if self.needs_larger_reservation(instance) else None
 
-    def seconds_waited(self, lacking: Instance) -> float:
+    def seconds_waited(self, instance: Instance) -> float:
         """Return how long the instance has waited for its reservation to grow.
 
         Call this only for an instance for which `needs_larger_reservation` is true.
         """
-        return self._clock.monotonic() - self._resizes[lacking.id].since
+        return self._clock.monotonic() - self._resizes[instance.id].since
 
     def use_offer(
-        self, remaining: RemainingOffer, framework_id: str, most: int
+        self, remaining: RemainingOffer, framework_id: str, max_operations: int
     ) -> tuple[RemainingOffer, list[_Operation]]:
         """Take the next step for each reservation on the offer's agent, until there are `max_operations` operations.
 
@@ -193,7 +193,7 @@ class Resizer:
         operations: list[_Operation] = []
         for instance in self._list_instances_on_agent(remaining):
             assert instance.reservation
-            if len(operations) >= most:
+            if len(operations) >= max_operations:
                 break
             with self._faults.contain_errors(instance.app_id, "resize its reservation"):
                 free, steps = self._plan_next_step(instance, remaining, framework_id)
