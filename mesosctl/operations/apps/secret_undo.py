@@ -67,20 +67,19 @@ class SecretRollback:
 
 @frozen(kw_only=True)
 class SecretUndo:
-    """Remembers which secrets get a new value in a release's apps, so that a failed release can roll the secrets
-    back.
-    """
+    """The secrets whose new values a release gives to its apps, remembered so that they can be rolled back."""
 
     ids: frozenset[str] = frozenset()
     """The apps and pods that get new instances."""
     secrets: tuple[SecretStatus, ...] = ()
-    """The secrets whose previous value was still used by one of these apps or pods when the release began."""
+    """The changed secrets. When the release began, one of these apps or pods still ran with the previous value."""
 
     @classmethod
     def plan(cls, marathon: MarathonClient, ids: Collection[str]) -> SecretUndo:
         """Find the secrets whose previous value is still used by the apps and pods `ids`.
 
-        Call this before the release, while the old tasks still exist. These tasks show which value has worked.
+        Call this method before the release, while the old tasks still exist. Those tasks are the evidence that the
+        previous value works.
         """
         released = frozenset(ids)
         secrets = fetch_visible_secrets(marathon) if released else ()
@@ -98,12 +97,17 @@ class SecretUndo:
     def apply(self, marathon: MarathonClient) -> tuple[SecretRollback, ...]:
         """Restore the previous value of each secret where that is safe, and return the results.
 
-        Call this before any task is launched again. Calling it twice does no harm. Raises MesosctlError.
+        Call this method before any task is launched again, so that new tasks get the restored values. A second call
+        does no harm. Raises MesosctlError if a request to Marathon fails.
         """
         return tuple(self._roll_back(SecretClient(marathon), secret) for secret in self.secrets)
 
     def _roll_back(self, client: SecretClient, secret: SecretStatus) -> SecretRollback:
-        """Restore one secret, unless an app outside the release uses its new value or someone else has changed it."""
+        """Restore one secret's previous value.
+
+        The secret is left alone if an app outside the release uses the new value, or if someone else has changed the
+        secret.
+        """
         apps = _list_users_of_previous_value(secret, self.ids)
         # `up_to_date` lists the apps and pods that run with the current value.
         if others := tuple(id for id in secret.up_to_date if id not in self.ids):

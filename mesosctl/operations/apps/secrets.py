@@ -40,8 +40,8 @@ class StoredSecret:
 class SetSecret(MarathonOperation[SetSecretPlan, Never, StoredSecret]):
     """The operation that creates a secret or gives it a new value.
 
-    Without `force`, it refuses to overwrite a secret that Marathon cannot decrypt. `SecretStatus.problem` says why the
-    secret cannot be decrypted, and is otherwise None.
+    Without `force`, the operation refuses to overwrite a secret that Marathon cannot decrypt. For such a secret,
+    `SecretStatus.problem` gives the reason.
     """
 
     name: str

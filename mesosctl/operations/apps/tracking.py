@@ -1,9 +1,10 @@
-"""Waits for the Marathon deployments that an `app` command has started, and reports the state of its apps.
+"""Waits for the Marathon deployments that an `app` command has started, and reports the state of the apps.
 
 Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders. A `Snapshot` is the state of
-the apps at one poll, and a `WaitGoal` is the state to wait for. A "release" is a deployment that starts new code or
-configuration. During a release, a `Judgement` examines each snapshot. It recognizes a failure, such as a crash loop,
-long before the timeout.
+the apps at one poll, and a `WaitGoal` is the state to wait for.
+
+A "release" is a deployment that starts new code or configuration. During a release, a failure detector (the class
+`Judgement`) examines each snapshot. The detector recognizes a failure, such as a crash loop, long before the timeout.
 """
 
 from __future__ import annotations
@@ -45,8 +46,9 @@ class WaitOptions:
     wait: bool = True
     timeout: float = 600.0
     patience: float = PATIENCE
-    """How long an instance may stay unplaced, unhealthy or unreachable at its URL before the release counts as
-    failed.
+    """How long an instance may have a problem before the release counts as failed.
+
+    The problems are that the instance is not placed on an agent, is unhealthy, or is unreachable at its URL.
     """
     stable: float = 5.0
     """How long the new instances must keep running before the release counts as successful."""
@@ -105,9 +107,10 @@ class DeploymentTracker:
     ) -> None:
         """Wait for a change that starts no new code, such as scaling or destroying, and then report on the apps.
 
-        Unlike `follow_release`, this method does not give up early when instances fail. `reached` is the state that the
-        apps should end up in. `without` lists task ids, and the wait lasts until these tasks have been replaced. Raises
-        DeploymentError, for example after the timeout.
+        Unlike `follow_release`, this method does not give up early when instances fail. `title` is the heading of the
+        progress output, and `reached` is the state that the apps should end up in. `without` lists the ids of killed
+        tasks: the wait lasts until the apps are ready without those tasks. Raises DeploymentError, for example after
+        the timeout.
         """
         title = self._announce_deployment(ids, deployment, title)
         if not self.options.wait:
@@ -158,6 +161,8 @@ class DeploymentTracker:
             awaited_ports=self.ports.list_awaited_ports,
         )
         try:
+            # The goal calls these two functions at each poll. They list the URLs that are not served yet, and the ports
+            # that are not open yet.
             goal = WaitGoal(
                 steady=steady, unserved=judgement.list_blocking_urls, awaited_ports=self.ports.list_awaited_ports
             )
@@ -170,9 +175,9 @@ class DeploymentTracker:
             raise
 
     def make_lenient_judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
-        """Return a `Judgement` that does not treat a closed port as a failure.
+        """Return a failure detector that does not treat a closed port as a failure.
 
-        Use it for definitions that have run before, as in a rollback.
+        Use such a detector for definitions that have run before, as in a rollback.
         """
         return Judgement(definitions, self.options.patience, apps_with_unserved_urls=self._apps_with_unserved_urls)
 
@@ -234,8 +239,9 @@ class DeploymentTracker:
         )
 
     def _list_addresses(self, app: AppState) -> tuple[str, ...]:
-        """Return the addresses at which the user can reach the app. The result is empty if the app uses none of its
-        ports.
+        """Return the addresses at which the user can reach the app.
+
+        The result is empty if the app has only the port that Marathon assigns by default, and does not use that port.
         """
         if self.ports.has_only_unused_default_port(app.id):
             return ()
@@ -251,6 +257,7 @@ class DeploymentTracker:
         for lost in self._lost_fields:
             if lost.id == app.id:
                 yield f"it does not do what you wrote, because {lost.field} has no effect; {lost.fix}"
+        # `app.wanted` is the number of instances that Marathon is set to run.
         if not app.wanted and app.id not in self._zero_instance_apps:
             yield f"it is suspended; to start it, run: {self.connection.format_command(f'scale {app.id} 1')}"
 

@@ -1,13 +1,15 @@
 """Makes sure that a new app or pod starts on the agents where `mesosctl volume restore` has left data for it.
 
 When a persistent volume is destroyed, its agent keeps the contents as an entry in a trash folder. `volume restore`
-marks such an entry with a `claim` for an app, and the app's next volume on that disk will start with the entry's
-contents. Until then the data is "waiting". When the deployment of the user's files (a "release") is planned, this
-module finds waiting data, and warns about entries that nobody has restored.
+marks such an entry for an app, by setting the entry's `claim`. The app's next volume on that disk will then start with
+the entry's contents. Until then the data is "waiting".
+
+This module is used while the deployment of the user's files (a "release") is planned. It finds the waiting data, and
+warns about entries that nobody has restored.
 
 Marathon does not know where data is waiting. So the app is first created with zero instances, and its volumes are
-reserved on the right agents before the app is scaled up. A placement constraint would have the same effect, but would
-also keep the volumes from ever moving.
+reserved on the right agents before the app is scaled up. A placement constraint could also send the app to those
+agents, but would keep the volumes from ever moving.
 """
 
 from __future__ import annotations
@@ -33,12 +35,14 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport import server_time
 
 WAITING_DATA = "waiting-data"
-"""The code of the problems (`Finding`) that this module reports. `--accept waiting-data` overrides them."""
+"""The code of the findings that this module reports. A finding stops the command unless its code is given to
+`--accept`.
+"""
 RESERVE_SECONDS = 45.0
 """How long an agent may take to create the volumes.
 
 During that time, Marathon keeps the new instance stopped at our request, which is called a "hold". A hold expires
-unless it is renewed, and this module does not renew it. So this limit must be shorter than the lifetime of a hold.
+unless it is renewed, and this module never renews a hold. So this limit must be shorter than the lifetime of a hold.
 """
 _HOLD_REASON = "the return of restored data"
 """The reason that is given to Marathon for the hold. It also identifies this module's holds."""
@@ -46,7 +50,7 @@ _HOLD_REASON = "the return of restored data"
 
 @dataclass(frozen=True, slots=True)
 class TrashedData:
-    """The contents of the agents' trash, and the apps and pods that might need it because a release starts them."""
+    """The contents of the agents' trash, and the apps and pods with volumes that a release is about to start."""
 
     created: Sequence[SpecChange] = ()
     """The new apps and pods that have persistent volumes."""
@@ -55,9 +59,9 @@ class TrashedData:
     hostnames: Mapping[str, str] = field(default_factory=dict)
     """The hostname under which each agent registers with the master, by the host's name in the inventory."""
     resumed: Sequence[SpecChange] = ()
-    """The apps and pods with volumes that the release scales up from zero after an earlier release suspended them.
+    """The apps and pods with volumes that an earlier release has suspended, and that this release scales up from zero.
 
-    If that release was interrupted, their volumes may not exist yet.
+    If the earlier release was interrupted, their volumes may not exist yet.
     """
     can_place: bool = True
     """Whether the release will reserve volumes on the agents where data is waiting.
@@ -108,8 +112,8 @@ class TrashedData:
     def find_mistakes(self) -> Iterator[Finding]:
         """Yield a finding for each new app or pod that might start without the data that is waiting for it.
 
-        There are two causes. The app may have no volume with the right name. Or the app may start on another agent, and
-        reserving its volumes in advance is not possible.
+        There are two causes. The app may have no volume with the name that the data is waiting for. Or the app may
+        start on another agent, because its volumes cannot be reserved in advance on the right agent.
         """
         placed_ids = self.choose_agents().keys()
         for change in self.created:
@@ -162,9 +166,7 @@ class TrashedData:
         return allowed_hostnames(change.after, self._list_agents_with_data(change))
 
     def _may_miss_data(self, change: SpecChange) -> bool:
-        """Return whether data is waiting for the app, but its constraints also allow an agent that does not have the
-        data.
-        """
+        """Return whether the app has waiting data, but its constraints also allow an agent without that data."""
         with_data = set(self._list_agents_with_data(change))
         if not with_data:
             return False
@@ -219,8 +221,9 @@ def _reserve_on_agent(residents: Residents, id: str, hostname: str) -> None:
 def _find_volume_name_mismatches(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
     """Yield a finding for each restored entry whose volume name does not occur in the app's definition.
 
-    A volume's name is derived from its path, and stays the same when the volume is later moved to another path. An app
-    that is created anew from the user's file derives the name from the new path, so the names differ.
+    A volume is named after its first path in the container, and keeps that name when the user later changes the path.
+    The restored entry has that old name. But if the app is created anew from the user's file, the volume is named after
+    the new path, and would not get the data.
     """
     for entry in waiting:
         # A claim has the form `APP#NAME#`, like the beginning of Marathon's persistence ids.

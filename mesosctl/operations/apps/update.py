@@ -27,8 +27,9 @@ from mesosctl.support.frozen import frozen
 @frozen(kw_only=True)
 class UpdatePlan(AppsPlan):
     whole: bool = False
-    """Whether the whole definition is replaced, so that omitted fields get their defaults, instead of being updated in
-    part.
+    """Whether the whole definition is replaced, so that omitted fields get their defaults.
+
+    Otherwise Marathon gets a partial update, and omitted fields keep their values.
     """
 
 
@@ -40,25 +41,22 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
     arguments: Sequence[str]
     """At most one file, and any number of assignments: `KEY=VALUE` sets a field, and `KEY-` removes a field."""
     replaces: bool = False
-    """Whether the file replaces the whole definition (`--replace`). Otherwise only the fields in the file are
-    changed.
-    """
+    """Whether the file replaces the whole definition (`--replace`), instead of changing only the fields that it has."""
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes given to `--accept`. Each code overrides a likely mistake in the definition, which would stop the
-    command.
+    """The codes given to `--accept`.
+
+    A likely mistake in the definition stops the command, unless the mistake's code is listed here.
     """
 
     def plan(self, connection: ClusterConnection) -> UpdatePlan:
-        """Compute the new definition, compare it with the stored definition, and have Marathon check it in a dry
-        run.
-        """
+        """Compute the new definition, compare it with the stored definition, and have Marathon validate the change."""
         file = self._get_file_argument()
         present = find_app_or_pod(connection, self.name).spec
         desired = collect_changed_fields(present, file, list(filter(is_assignment, self.arguments)))
-        # Pods and apps keep their instance count in different fields, and `specs` recognizes a pod by the key
-        # `containers`. `desired` has only the changed fields, so it may lack that key.
+        # Pods and apps keep their instance count in different fields, and `stated_instances` recognizes a pod by the
+        # key `containers`. `desired` has only the changed fields, so add that key for a pod.
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
         wants_zero_instances = specs.stated_instances(desired_as_spec) == 0
 
@@ -81,7 +79,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
     def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Send the change, and wait until the app or pod works. A change that fails is not rolled back."""
         (change,) = plan.changes
-        # The tracker repeats some of the dry run's warnings in its final report.
+        # The tracker waits for the deployment, and prints a final report. These arguments make the report repeat some
+        # of the dry run's warnings, and say which problems the user has already accepted.
         tracker = DeploymentTracker(
             connection,
             emit,

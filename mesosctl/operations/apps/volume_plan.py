@@ -1,13 +1,13 @@
 """Plans what happens to the persistent volumes on an agent that is about to leave the cluster.
 
 Each instance with volumes on that agent gets one of three outcomes. A `VolumeMove` moves the volumes to another agent.
-A `VolumeLoss` gives the volumes up. Unless the operator asks for a loss, it is planned only if no other agent could
-ever run the instance. A `Hindrance` is a temporary obstacle, such as an agent that is down, drained or full. The host
-cannot leave until the obstacle is removed. `operations/storage/volume_moves.py` carries out the plan.
+A `VolumeLoss` gives the volumes up. A loss is planned only if the operator asks for it, or if the volumes could never
+move. A `Hindrance` is a temporary obstacle, such as a destination that is down, drained or full. The host cannot leave
+until the obstacle is removed. `operations/storage/volume_moves.py` carries out the plan.
 
-In Marathon's API, a `Resident` is an instance with persistent volumes. Its `site` is the agent and the volumes that it
-uses. During a move it has a second, unused set of volumes on another agent, its `spare`. The leaving agent is
-identified by `hostnames`, because it may be known under several names.
+In Marathon's API, a `Resident` is an instance with persistent volumes. A `VolumeSite` is a set of volumes on one agent.
+`Resident.site` is the set that the instance uses. During a move, `Resident.spare` is a second, unused set on another
+agent. The parameter `hostnames` identifies the leaving agent, which may be known under several names.
 """
 
 from __future__ import annotations
@@ -102,8 +102,8 @@ class VolumePlan:
         return {volume for move in self.moves for volume in move.volumes}
 
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
-        """Raise MesosctlError if an app loses more instances in this plan than in the `confirmed` plan, which the
-        operator saw.
+        """Raise MesosctlError if an app loses more instances in this plan than in the plan that the operator
+        confirmed.
         """
         if new_losses := sorted(self._count_losses_by_app() - confirmed._count_losses_by_app()):
             what = (
@@ -136,8 +136,8 @@ def plan_giving_up_all(residents: Sequence[Resident], hostnames: Collection[str]
 def plan_without_move_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
     """Return the plan for a Marathon that cannot move volumes: all volumes on the leaving agent are lost.
 
-    `workloads` has the apps and pods by id. Such a Marathon also lists stopped instances in `workload.placed`, so the
-    volumes of stopped instances are not overlooked.
+    `workloads` has the apps and pods by id. With such a Marathon, `workload.placed` lists the stopped instances as well
+    as the running instances, so no volume is overlooked.
     """
     losses: list[VolumeLoss] = []
     for workload in workloads.values():
@@ -178,9 +178,7 @@ class VolumePlanner:
         self._free = {hostname: dict(agent.free) for hostname, agent in self._agents.items() if is_usable(agent)}
         """The free resources of each usable agent, by hostname. The resources of every planned move are subtracted."""
         self._placed: dict[str, list[Agent]] = {}
-        """By app id, the other agents that have volumes of the app, including the destinations of the moves planned so
-        far.
-        """
+        """The other agents that have an app's volumes, by app id. The destinations of planned moves are included."""
 
         for resident in self._residents:
             self._record_existing_site(resident.app, resident.site, is_idle=resident.stopped)
@@ -219,9 +217,10 @@ class VolumePlanner:
                 app=resident.app, reason="the agent does not report it", fix=fix
             )
 
-        # If an interrupted move has left spare volumes on a usable agent, move to that agent. There are two cases. The
-        # spare volumes are reserved and wait for the data. Or they are the original volumes of an instance that has
-        # been switched to a copy on the leaving agent, but has never run there.
+        # If an interrupted move has left spare volumes on a usable agent, move to that agent. In the stage RESERVED,
+        # the spare volumes are empty and wait for the data. With `awaits_first_start`, the interrupted move went
+        # towards the leaving agent, and the instance has never run there. The spare volumes are then the originals, and
+        # still have the current data.
         has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if has_usable_spare and resident.spare and resident.spare.host in self._free:
             return _make_move(resident, site, resident.spare.host)
@@ -241,9 +240,7 @@ class VolumePlanner:
         return replace(_make_move(resident, site, chosen), alternatives=tuple(alternatives))
 
     def _list_allowed_hostnames(self, workload: AppState) -> list[str]:
-        """Return the usable agents on which the app's constraints allow one more instance. Free resources are not
-        checked.
-        """
+        """Return the usable agents on which the app's constraints allow one more instance, ignoring free resources."""
         usable = [self._agents[hostname] for hostname in self._free]
         allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
         return [agent.hostname for agent in allowed]
@@ -303,7 +300,7 @@ class VolumePlanner:
         return Hindrance(app=workload.id, reason=reason, fix=fix)
 
     def _rank_destination(self, hostname: str) -> tuple[bool, float]:
-        """Return the sort key of an agent. The preferred agent comes first, and the rest are ordered by free disk
+        """Return an agent's sort key: the preferred agent comes first, and then the agents with the most free disk
         space.
         """
         return hostname != self._preferred, -self._free[hostname].get("disk", 0)
@@ -311,8 +308,8 @@ class VolumePlanner:
     def _record_existing_site(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """Record that an app already has volumes on another agent.
 
-        `is_idle` means that no task runs on these volumes. The master then reports their reserved resources as free,
-        although no other instance can use them, so they are subtracted here.
+        `is_idle` means that no task runs on these volumes. The master then reports the instance's reserved resources as
+        free, although no other instance can use them. So this method subtracts those resources.
         """
         if site and site.host in self._agents:
             self._record_placement(
