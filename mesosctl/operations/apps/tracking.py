@@ -154,7 +154,7 @@ class DeploymentTracker:
         This method decides the success of every release. On a failure, it emits the reason and then raises
         DeploymentError.
         """
-        judgement = Judgement(
+        failure_detector = Judgement(
             definitions,
             self.options.patience,
             apps_with_unserved_urls=self._apps_with_unserved_urls,
@@ -164,9 +164,9 @@ class DeploymentTracker:
             # The goal calls these two functions at each poll. They list the URLs that are not served yet, and the ports
             # that are not open yet.
             goal = WaitGoal(
-                steady=steady, unserved=judgement.list_blocking_urls, awaited_ports=self.ports.list_awaited_ports
+                steady=steady, unserved=failure_detector.list_blocking_urls, awaited_ports=self.ports.list_awaited_ports
             )
-            self.watch(list(definitions), deployments, title, goal, judgement=judgement)
+            self.watch(list(definitions), deployments, title, goal, judgement=failure_detector)
         except DeploymentReplaced:
             # Someone else's deployment has replaced ours, so there is no failure to explain.
             raise
