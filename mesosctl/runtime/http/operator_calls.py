@@ -52,7 +52,7 @@ def find_call_problem(
 ) -> str | None:
     """Return an error message if a call lacks its type or the field with its arguments, and None otherwise.
 
-    `kind` is the call's type. The types in `optional` may omit their arguments.
+    `kind` is the call's type. `optional` has the call types that may omit their arguments.
     """
     if kind is None:
         return "Expecting 'type' to be present"
@@ -63,7 +63,7 @@ def find_call_problem(
 
 
 def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -> None:
-    """Record a call in the request's audit entry, and raise Refusal (403) if the caller may not make it."""
+    """Record a call in the request's audit entry, and raise Refusal (403) if the caller may not make the call."""
     name = kind.value if kind else "UNKNOWN"
     changes = name not in READING_CALLS and not name.startswith("WAIT_")
     arguments = getattr(call, name.lower(), None)
@@ -89,6 +89,7 @@ def _find_identifiers(part: object) -> Iterator[str]:
     elif isinstance(part, WireMessage):
         for name in part.__struct_fields__:
             value = getattr(part, name)
+            # A message such as TaskID or AgentID holds nothing but an id, so its string counts too.
             if isinstance(value, str) and (name in _AUDITED_FIELDS or type(part).__name__.endswith("ID")):
                 yield value
             else:
@@ -113,7 +114,7 @@ async def respond_to_call(
     """
     permit = permit_of(request)
     if kind in _LARGE_CALLS:
-        # Only callers who may see the same things can share a response. Such callers have equal `permit.viewer`.
+        # Only callers who may see the same things can share a response. They have an equal `visibility_key`.
         key = kind, media, permit.visibility_key
         parts = await shared.get_encoded(
             key, lambda: redact_for_caller(permit, handle_call()), partial(encode_message_in_parts, media=media)

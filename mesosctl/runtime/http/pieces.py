@@ -4,9 +4,9 @@ In place of each long list, a handler puts a `LazyList(view, items)` into its re
 one item, such as a task, into the data to send. A `LazyList` copies the list of items at once, but calls `view` only
 when the item is encoded. So every item appears exactly once, in the state that it has at the moment of encoding.
 
-`json_parts` encodes such a response. It works for a few milliseconds, which is called a "piece" of the work, and then
-lets the event loop run. If several large responses are being built, they take turns at doing one piece. The result has
-the type `Parts`, which is simply the body as a sequence of byte strings.
+`json_parts` encodes such a response. It works for a few milliseconds, and then lets the event loop run. Each such
+stretch of work is called a "piece". If several large responses are being built, they take turns, one piece at a time.
+The result has the type `Parts`, which is simply the body as a sequence of byte strings.
 
 `SharedResponses` lets clients that ask for the same response share the work.
 """
@@ -41,7 +41,8 @@ _GAP = b"\0"
 _turn_locks: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
 """For each event loop, the lock that must be held to work on a piece.
 
-All large responses share it, so another request waits for at most one piece, however many responses are being built.
+All large responses share this lock. So a small request waits for at most one piece, however many large responses are
+being built.
 """
 
 
@@ -62,9 +63,9 @@ def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
 
 
 async def run_in_turn(work: Callable[[], R]) -> R:
-    """Do one piece of work, and return the result of `work()`.
+    """Call `work` as one piece of work, and return its result.
 
-    It first waits until no other large response is working on a piece, and lets the event loop run other tasks.
+    Before the call, wait until no other large response is working on a piece, and let the event loop run other tasks.
     """
     async with _turn_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
@@ -98,7 +99,7 @@ async def _consume_in_pieces(lazy_items: Iterable[R]) -> AsyncIterator[list[R]]:
 
 
 class LazyList(Generic[T]):
-    """A lazy list of `view(item)` for each item. The items are copied now, and the view is applied on encoding."""
+    """A list of `view(item)` for each item. The items are copied now, but `view` is called only during encoding."""
 
     def __init__(self, view: Callable[[T], object], items: Iterable[T]) -> None:
         self._view = view
@@ -171,8 +172,9 @@ def _fill_gaps(text: bytes, lists: Sequence[LazyList[Any]]) -> Iterator[bytes]:
 class SharedResponses:
     """Lets clients that ask for the same large response share the work of building it.
 
-    A client that asks while a response is being built does not get that response, because the data may be older than
-    the request. All such clients wait for the next response, which is built afterwards.
+    A client may ask while a response is already being built. That response could show the state from before the
+    client's request, so the client does not get it. Instead, all such clients wait together for the next response,
+    which is built afterwards.
     """
 
     def __init__(self) -> None:

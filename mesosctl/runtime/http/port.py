@@ -79,7 +79,8 @@ class ListeningPort(web.BaseSite):
     async def start(self) -> None:
         """Start listening. Raises OSError if the port is not available."""
         await super().start()
-        # The asyncio server only binds the port. Connections are accepted by `_accept_connections`.
+        # The asyncio server only binds the port. `_accept_connections` accepts the connections, on a duplicate of each
+        # bound socket.
         self._server = await self._loop.create_server(self._protocol, *self._address, start_serving=False)
         for bound in self._server.sockets:
             listener = bound.dup()
@@ -123,8 +124,8 @@ class ListeningPort(web.BaseSite):
     async def _hand_over_connection(self, connection: socket.socket) -> None:
         """Hand an accepted connection to the HTTP server, with or without TLS.
 
-        If a client speaks plain HTTP to a TLS port and is not allowed to, it is disconnected. It first gets a hint to
-        use HTTPS if it seems to be a person's browser or tool.
+        On a TLS port, a client that speaks plain HTTP is disconnected, unless `may_be_plain` allows plain HTTP. If the
+        client seems to be a person's browser or tool, it gets a hint to use HTTPS before the disconnection.
         """
         tls = self._ssl_context
         try:

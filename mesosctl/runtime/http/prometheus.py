@@ -87,8 +87,8 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
         match = next(filter(None, matches), None)
         labels = match.groupdict() if match else {}
 
-        # Cut each label's value out of the name, and put a placeholder into the help text. Going from right to left
-        # keeps the remaining positions valid.
+        # Cut each label's value out of the metric's name. In the help text, replace the value by the label's name in
+        # capitals, such as ROLE. Going from right to left keeps the remaining positions valid.
         name = help_text = path
         for label in reversed(labels):
             assert match

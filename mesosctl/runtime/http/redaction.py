@@ -1,8 +1,10 @@
 """Removes secrets from the responses of a master or an agent, for users who are not administrators.
 
-The code walks the whole response, and recognizes secrets by the types of the Mesos messages that hold them. A secret is
-therefore hidden wherever its message appears, and the handlers need not hide anything themselves. `mask_value` decides
-which variables, parameters and texts count as secret.
+The code walks the whole response, and recognizes each secret by the type of the Mesos message that holds it. A secret
+is therefore hidden wherever its message appears, and the handlers need not hide anything themselves.
+
+Environment variables, Docker parameters and other strings are passed to `mask_value`, which decides how much of each to
+hide.
 """
 
 from __future__ import annotations

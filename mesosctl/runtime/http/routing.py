@@ -23,7 +23,8 @@ class TolerantPaths(web.PlainResource):
         With `allow_extra_segments`, a request's path may continue beyond a route's path, as in Mesos. The longest
         matching route is used.
         """
-        # The router tries the resources under "/" last, whatever the request's path is.
+        # This resource claims the path "/". For every request, aiohttp's router tries the resources at "/" last, so
+        # this resource sees exactly the requests that no other route has matched.
         super().__init__("/")
         self._router = router
         self._allow_extra_segments = allow_extra_segments
@@ -38,13 +39,16 @@ class TolerantPaths(web.PlainResource):
         return by_path
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
-        """Find the route that a request means: first without surplus slashes, and then without extra segments.
+        """Find the route for a request that has matched no route exactly.
+
+        First remove surplus slashes from the path. If that does not help, remove segments from the path's end.
 
         As aiohttp expects, this returns the match or None, and the methods that are allowed at the path.
         """
         path = normalize_path(request.rel_url.raw_path)
         if path != request.rel_url.raw_path:
-            # If no route has the clean path either, the router calls this method again, with the clean path.
+            # Route the request again with the clean path. If no route has that path either, the router ends up in this
+            # method a second time, and the code below removes segments.
             clean_match = await self._router.resolve(_clone_with_path(request, path))
             problem = clean_match.http_exception
             if problem is None:
@@ -128,6 +132,7 @@ def _make_example_path(resource: web.AbstractResource) -> str:
     parameter is replaced by `x`.
     """
     pattern = resource.get_info().get("pattern")
-    # In the route's regular expression, find the groups that begin with a literal: (?P<kind>apps|pods).
+    # Find each parameter's first alternative in the route's regular expression. `(?P<kind>apps|pods)` gives {"kind":
+    # "apps"}.
     literals = dict(re.findall(r"\(\?P<(\w+)>([\w/]+)[|)]", pattern.pattern)) if pattern else {}
     return re.sub(r"\{(\w+)\}", lambda parameter: literals.get(parameter[1], "x"), resource.canonical)

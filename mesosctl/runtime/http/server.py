@@ -1,7 +1,7 @@
 """Creates and starts the aiohttp application of a Mesos master or agent.
 
-`create_application` builds it from a list of routes, with a limit on the size of requests and with Apache Mesos'
-plain-text error messages. `serve` opens its port, with or without TLS.
+`create_application` builds the application from a list of routes. It adds a limit on the size of requests, and Apache
+Mesos' plain-text error messages. `serve` opens the port, with or without TLS.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ def create_application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Appli
     """Create an application that serves each of `routes` both at its path and under `prefix`, such as "/master".
 
     A handler may raise Refusal, which carries an HTTP status, or DecodeError, which means 400. The client gets the
-    error's message as plain text. A body of more than MAX_BODY_BYTES is refused with 413. If Content-Length announces
-    such a body, it is not even read.
+    error's message as plain text. A body of more than MAX_BODY_BYTES is refused with 413. If Content-Length already
+    shows that the body is too large, the body is not even read.
     """
     limit_body = limit_length(MAX_BODY_BYTES, exempt_content_type=MediaType.RECORDIO)
     app = web.Application(
@@ -90,10 +90,11 @@ def create_site(
     may_be_plain: MayBePlain | None = None,
 ) -> web.BaseSite:
     """Create a listening port for `runner`, which the caller must start. `serve` explains the arguments."""
-    # The runner has been set up.
+    # The caller must have called `runner.setup()`, which creates the server.
     assert runner.server is not None
-    # `FirstLine` reads a connection's first line to tell a libmesos driver from an HTTP client. It passes a driver's
-    # messages to `receive`, and any other connection to the HTTP server.
+    # Frameworks that are built on Apache's libmesos use this port too, but do not speak ordinary HTTP. `FirstLine`
+    # recognizes them by a connection's first line. It passes their messages to `receive`, and hands every other
+    # connection to the HTTP server.
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
     # `plain_too` is the setting that lets every client use plain HTTP on a TLS port.
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain

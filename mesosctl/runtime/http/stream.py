@@ -31,9 +31,9 @@ class RecordStream:
 
     `send` adds a record at any time. `run` writes the records until the stream is closed or the client disconnects.
 
-    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued for it. A record does
-    not count towards this limit if the client had nothing else to read. Such a record may therefore have any size. That
-    matters for an operator, whose first record holds the cluster's whole state.
+    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued. A record is exempt
+    from this limit if the client has read all earlier records by the time it is queued. A single record may therefore
+    have any size. An operator's stream needs that exemption, because its first record holds the cluster's whole state.
     """
 
     def __init__(self, max_waiting_bytes: int = MAX_WAITING_BYTES) -> None:

@@ -54,9 +54,7 @@ class CertificateChoice(NamedTuple):
         return self.by_name.get(name) or self.by_name.get(_to_wildcard(name))
 
     def served_for(self, name: str) -> ServerCertificate:
-        """Return the certificate that a client gets when it connects to `name`. This may be the fallback
-        certificate.
-        """
+        """Return the certificate that a client gets when it connects to `name`, which may be the fallback."""
         if is_address(name):
             return self.fallback
         return self.find_matching(name) or self.fallback
@@ -90,12 +88,12 @@ def choose(
 ) -> CertificateChoice:
     """Assign a certificate to each host name.
 
-    `files` are the user's certificates. A name gets the first of them that covers it. Certificates that are valid at
-    `now` are tried before expired or future certificates.
+    `files` are the user's certificates. Each name gets the first certificate in `files` that covers the name.
+    Certificates that are valid at `now` are tried before expired or future certificates. The first certificate in this
+    order is also the fallback.
 
-    `issued` has the ACME certificates by host name. They are applied last, and would override the user's certificates.
-    That does not happen in practice, because the ingress orders ACME certificates only for names that `files` do not
-    cover.
+    `issued` has the ACME certificates by host name. They are added last. They do not conflict with the user's
+    certificates, because the ingress orders ACME certificates only for names that `files` do not cover.
     """
     ranked = sorted(files, key=lambda certificate: not certificate.begins <= now <= certificate.ends)
     choice = CertificateChoice(ranked[0] if ranked else _make_self_signed(), {})
@@ -114,8 +112,9 @@ def make_trial_choice(certificates: Sequence[ServerCertificate]) -> CertificateC
 def write(run_dir: str, choice: CertificateChoice) -> None:
     """Write the certificates and the `crt-list` file into `run_dir`.
 
-    The list refers to copies of the certificates. So HAProxy's reload reads exactly what its configuration check has
-    read, even if `mesosctl bootstrap` replaces one of the user's files in between.
+    The list refers to copies of the certificates, not to the user's files. HAProxy reads the certificates twice: once
+    to check a new configuration, and once to load it. With copies, it reads the same data both times, even if `mesosctl
+    bootstrap` replaces one of the user's files in between.
     """
     folder = Path(run_dir, "chains")
     shutil.rmtree(folder, ignore_errors=True)
@@ -133,7 +132,7 @@ def write(run_dir: str, choice: CertificateChoice) -> None:
 def is_address(name: str) -> bool:
     """Check whether `name` is an IP address. Clients never send an address as the server name in a TLS handshake."""
     try:
-        # The first test spares most host names the slower parsing.
+        # Parsing is slow, so skip it for a name that does not end in a digit.
         return name[-1].isdigit() and ipaddress.ip_address(name) is not None
     except ValueError:
         return False
@@ -142,8 +141,9 @@ def is_address(name: str) -> bool:
 def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate, list[str]]]:
     """Yield the certificate and the SNI filters for each line of the `crt-list`, beginning with the fallback.
 
-    A wildcard's line excludes the names that have a line of their own. Each name is also listed with a final dot, which
-    some clients send.
+    The filters say which host names a line serves. If `a.example.com` has its own line, the line of `*.example.com`
+    gets the filter `!a.example.com` to exclude that name. Each name is also listed with a final dot, which some clients
+    send.
     """
     # The first line is HAProxy's default certificate. The filter "!*" stops HAProxy from also choosing this line for
     # the host names in the certificate.
@@ -151,8 +151,9 @@ def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate
 
     exclusions_by_wildcard: dict[str, list[str]] = {}
     for name, certificate in choice.by_name.items():
-        # Names with an ACME certificate need no exclusion. Their entries are exact and ECDSA, so HAProxy prefers them
-        # anyway. Besides, so many exclusions might not fit on one line.
+        # A name with an ACME certificate needs no exclusion. Its entry is an exact name with an ECDSA key, which
+        # HAProxy prefers anyway. Besides, there can be so many such names that their exclusions would not fit on one
+        # line.
         if not name.startswith("*") and not certificate.source.startswith(_ACME_SOURCE_PREFIX):
             exclusions_by_wildcard.setdefault(_to_wildcard(name), []).append(f"!{name}")
 

@@ -1,12 +1,14 @@
 """Renders the ingress's configuration file for HAProxy 2.4 and later.
 
-The ingress is the reverse proxy in front of Marathon's apps. A "route" is one published port of an app, and becomes one
-backend. Clients reach a route by host name on the HTTP and HTTPS ports, or at its own "service port". The values of a
-route have passed an allow-list before they get here, so they are inserted without escaping. A "probe" is a test request
-that the ingress sends to itself (see `proofs`). The "controller" is the Python process that runs HAProxy.
+The ingress is the reverse proxy in front of Marathon's apps. It consists of HAProxy and of a Python process, the
+"controller", which runs HAProxy. The controller tests the proxy by sending it requests, which are called "probes".
+
+A "route" is one published port of an app, and becomes one HAProxy backend. Clients reach a route by host name on the
+HTTP and HTTPS ports, or at a "service port" that belongs to this route alone. A route's settings were already checked
+to contain only harmless characters, so they are inserted into the configuration without escaping.
 
 The frontends only identify the client and choose a backend. All access restrictions are in the backend, so that they
-apply however a request arrives. The frontends pass on what they know in these variables:
+apply whichever frontend a request comes through. The frontends pass on what they know in these variables:
 
     txn.internal  set if the client is in one of the internal networks
     txn.scheme    the scheme that the client used, http or https
@@ -37,6 +39,8 @@ KEEP_IDLE_TEST_CONFIGURATION = f"frontend trial\n  mode http\n  timeout client 1
 CHALLENGE_PATH, CHALLENGE_TOKEN = "/.well-known/acme-challenge/", "[A-Za-z0-9_-]{22,200}"
 CHALLENGE_SOCKET = "acme.sock"
 """The socket at which the controller answers ACME challenges, relative to HAProxy's chroot."""
+# The backend for ACME challenges, which the controller answers. The controller runs as root, so HAProxy shields it: the
+# first two rules admit only a GET of a challenge's path without a body, and the third deletes every header except Host.
 _ACME_BACKEND = f"""\
 backend _acme
   http-request deny deny_status 404 unless METH_GET {{ path_reg ^{CHALLENGE_PATH}{CHALLENGE_TOKEN}$ }}
@@ -44,10 +48,6 @@ backend _acme
   http-request del-header ^(?!host$) -m reg
   option http-server-close
   server controller unix@/{CHALLENGE_SOCKET} maxconn 64"""
-"""The backend for ACME challenges, which the controller answers.
-
-The controller runs as root, so as a precaution HAProxy passes on only the host name and URL of a request.
-"""
 
 _TUNNEL_SECONDS = 3600
 _MAX_PROXY_HOPS = 3
@@ -133,7 +133,8 @@ def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBa
     """
     settings, ports = context.settings, context.ports
     yield "frontend _host_names"
-    # HAProxy needs at least one listener. This socket provides it when other programs occupy both ports.
+    # HAProxy needs at least one listener in a frontend. This unused Unix socket is that listener when other programs
+    # occupy both the HTTP and the HTTPS port.
     yield f"  bind {settings.run_dir}/closed.sock mode 600"
     if ports.http:
         yield from _render_binds(settings, ports.http)
@@ -141,6 +142,7 @@ def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBa
         yield from _render_binds(settings, ports.https, f"ssl crt-list {settings.run_dir}/{LIST_FILE} alpn h2,http/1.1")
 
     yield from _render_common_http_rules(context, backends)
+    # `txn.host` is the Host header in lower case, without the port and without a final dot.
     yield "  http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)"
     yield "  http-request set-var(txn.path) path"
     # `txn.folder` is the path with a slash appended, so that the prefix /api/ also matches the path /api.
@@ -168,7 +170,10 @@ def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBa
 
 
 def _render_path_condition(policy: IngressPolicy, route: IngressRoute, prefix: str) -> str:
-    """Return the ACL that matches a path prefix. With `strict_paths`, `/api` does not match `/apix`."""
+    """Return the ACL that matches a path prefix.
+
+    With `strict_paths`, the prefix must end at a slash: `/api` matches `/api` and `/api/x`, but not `/apix`.
+    """
     match = "-m beg -i" if route.ignores_case else "-m beg"
     if policy.strict_paths and not prefix.endswith("/"):
         return f"{{ var(txn.folder) {match} {prefix}/ }}"
@@ -181,7 +186,8 @@ def _render_probe_rules(token: str) -> Iterator[str]:
     A probe bypasses all access restrictions, so it must not be able to change or read anything. The request is
     rewritten to `OPTIONS /`, and the task's response is replaced by an empty 204.
     """
-    # A probe's depth says whether it only tests HAProxy's routing, or goes on to a task.
+    # The probe's header has the form DEPTH-TOKEN. The depth says whether the probe only tests HAProxy's routing, or
+    # goes on to a task.
     for depth in ProbeDepth:
         is_probe = f"{{ req.hdr({PROBE_HEADER}) -m str {depth}-{token} }}"
         yield f"  http-request set-var(txn.probe) str({depth}) if {is_probe}"
@@ -211,7 +217,11 @@ def _render_tcp_port_frontend(settings: IngressSettings, backends: Sequence[Prox
 
 
 def _render_service_port_binds(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
-    """Yield the `bind` lines of the service ports. Each is named after its backend, for `use_backend %[so_name]`."""
+    """Yield the `bind` lines of the service ports.
+
+    Each listening socket gets the name of its route's backend. HAProxy's `so_name` returns the socket's name, so the
+    single rule `use_backend %[so_name]` sends every connection to the right backend.
+    """
     for backend in backends:
         if backend.route.port:
             yield from _render_binds(settings, backend.route.port, f"name {backend.name}")
@@ -251,7 +261,9 @@ def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
         # In HAProxy 2.4 a changed source stays with the connection, so reset it for each request.
         yield "  http-request set-src var(sess.peer)"
         yield from (f"  acl proxied var(sess.peer) -m ip {network}" for network in policy.trusted_proxies)
-        # Walk back through X-Forwarded-For from its end, and go on only while each sender is a trusted proxy.
+        # Each proxy appends its sender's address to X-Forwarded-For. Walk back through that header from its end. An
+        # address is believed only if the connection's peer and all later addresses are trusted proxies.
+        # `trusted_so_far` is that condition.
         trusted_so_far = "proxied"
         for hop in range(1, _MAX_PROXY_HOPS + 1):
             sender = f"req.hdr_ip(x-forwarded-for,-{hop})"
@@ -259,6 +271,7 @@ def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
             yield from (f"  acl trusted_{hop} {sender} {network}" for network in policy.trusted_proxies)
             trusted_so_far += f" trusted_{hop}"
 
+    # The scheme is https if the connection uses TLS (`ssl_fc`). A trusted proxy can override the scheme.
     yield "  http-request set-var(txn.scheme) ssl_fc,iif(https,http)"
     if policy.trusted_proxies:
         yield "  acl has_scheme req.hdr(x-forwarded-proto,-1) -m str -i http https"
@@ -278,7 +291,10 @@ def _render_forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
 
 
 def _render_internal_mark(settings: IngressSettings, rule: str) -> Iterator[str]:
-    """Yield the rules that set `txn.internal` for clients in the internal networks. `rule` is the directive to use."""
+    """Yield the rules that set `txn.internal` for clients in the internal networks.
+
+    `rule` is the directive that begins the rule: `http-request` in HTTP mode, or `tcp-request content` in TCP mode.
+    """
     if settings.internal_networks:
         yield from (f"  acl internal src {network}" for network in settings.internal_networks)
         yield f"  {rule} set-var(txn.internal) bool(true) if internal"
@@ -290,8 +306,8 @@ def _render_internal_mark(settings: IngressSettings, rule: str) -> Iterator[str]
 def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the backend section of one route: its probe rules, access restrictions, options and servers.
 
-    A backend has a fixed number of server lines, its "slots". A free slot is a disabled server, to which HAProxy's
-    runtime API can later give a task's address without a reload.
+    A backend has a fixed number of server lines, called "slots". A free slot is written as a disabled server. The
+    controller can later put a task's address into that slot through HAProxy's runtime API, without a reload.
     """
     route, name = backend.route, backend.name
     if route.auth:
@@ -303,8 +319,8 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
         # HAProxy itself answers a probe that only tests the routing, and reports which route it has chosen.
         answer = f"status 204 hdr {ROUTE_HEADER} {route_key(route.app, route.index)}"
         yield f"  http-request return {answer} if {{ var(txn.probe) -m str {ProbeDepth.ROUTE} }}"
-        # A gRPC server resets any stream that is not gRPC, and the task would look dead. So make the probe look like
-        # gRPC.
+        # A gRPC server resets any stream that is not gRPC, so an ordinary probe would make the task look dead. Give the
+        # probe the headers of gRPC.
         if route.protocol == "h2":
             yield f"  http-request set-header content-type application/grpc if {_IS_PROBE}"
             yield f"  http-request set-header te trailers if {_IS_PROBE}"
@@ -313,7 +329,8 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
     yield from _render_network_rules(settings, backend)
     yield from _render_timeouts(route)
     if route.mode == "http":
-        # Do not reuse connections to tasks. A pooled connection could still lead to a slot's previous task.
+        # Do not reuse connections to tasks. After a slot has been given to a new task, a pooled connection would still
+        # lead to the old task.
         yield "  option http-server-close"
         yield from _render_retries(route)
         yield from _render_request_rules(settings, route, name)
@@ -363,18 +380,22 @@ def _render_timeouts(route: IngressRoute) -> Iterator[str]:
 def _render_retries(route: IngressRoute) -> Iterator[str]:
     """Yield the rules that retry once after a failed connection, or after a GET that got no response.
 
-    The request itself may have crashed the task, so it is repeated at most once. HAProxy has only one retry count, so a
-    failed connection also gets just one retry. For one retry to be enough, a task that refuses connections must be
-    taken out of service at once, which `_render_server_options` arranges.
+    A request that got no response may have crashed the task, so it is repeated at most once. HAProxy has a single retry
+    count, so a failed connection also gets just one retry.
 
-    Only HAProxy's TCP health check can put such a task back into service. So these rules apply only if HAProxy may
-    check the route's port (`route.checked`).
+    One retry is enough only if a task that refuses connections is taken out of service at once.
+    `_render_server_options` arranges that. Only HAProxy's TCP health check can put the task back into service. So these
+    rules are used only if HAProxy is allowed to check the route's port (`route.checked`).
     """
     if route.checked:
         yield "  retries 1\n  retry-on conn-failure empty-response\n  http-request disable-l7-retry unless METH_GET"
 
 
 def _render_server_options(route: IngressRoute) -> str:
+    """Return the options for all servers of a route: the protocol and the health check.
+
+    In HTTP mode, HAProxy also watches real traffic (`observe`), and marks a task as down after two failed connections.
+    """
     options = []
     if route.protocol == "h2":
         options.append("proto h2")
@@ -398,6 +419,9 @@ def _render_request_rules(settings: IngressSettings, route: IngressRoute, name: 
     if route.paths and route.hosts and is_strict:
         yield f"  http-request deny deny_status 400 if {_CAME_BY_HOST_NAME} {{ path_reg -i '{_PARENT_SEGMENT}' }}"
 
+    # Remove `strip_prefix` from the start of the path: with the prefix /api, the path /api/users becomes /users. With
+    # `strict_paths`, the prefix must be followed by a slash or the path's end. Dots are escaped for the regular
+    # expression.
     if prefix := (route.strip_prefix or "").rstrip("/").replace(".", "[.]"):
         flags = "(?i)" if is_strict and route.ignores_case else ""
         boundary = "(?:/|$)" if is_strict else "/?"
@@ -405,9 +429,11 @@ def _render_request_rules(settings: IngressSettings, route: IngressRoute, name: 
 
 
 def _render_response_rules(route: IngressRoute) -> Iterator[str]:
-    """Yield a route's rules for responses: a prefix for the paths in its own redirects, and HSTS."""
+    """Yield a route's rules for responses: HSTS, and a prefix for the path in the Location header of redirects."""
     if prefix := (route.location_prefix or "").rstrip("/"):
-        # Only a redirect to one of the route's own host names, or to a bare path, gets the prefix.
+        # With the prefix /api, a redirect to /login becomes one to /api/login. The Location must be a bare path, or a
+        # URL with one of the route's own host names. In the regular expression, group 1 is the optional scheme, host
+        # and port, and group 2 is the path.
         own = "|".join(host.replace(".", "[.]") for host in route.hosts)
         yield f"  http-response replace-header Location '^(https?://(?:{own})(?::[0-9]+)?)?(/(?!/).*)' '\\1{prefix}\\2'"
     if route.hsts:
