@@ -81,15 +81,15 @@ class Exposition:
 def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
     """Return the metrics of a master or an agent, given by their Mesos names, in Prometheus' text format."""
     exposition = Exposition()
-    for path, value in metrics.items():
-        matches = (pattern.fullmatch(path) for pattern in _PATTERNS_WITH_LABELS)
+    for mesos_name, value in metrics.items():
+        matches = (pattern.fullmatch(mesos_name) for pattern in _PATTERNS_WITH_LABELS)
         # Use the first pattern that matches.
         match = next(filter(None, matches), None)
         labels = match.groupdict() if match else {}
 
         # Cut each label's value out of the metric's name. In the help text, replace the value by the label's name in
         # capitals, such as ROLE. Going from right to left keeps the remaining positions valid.
-        name = help_text = path
+        name = help_text = mesos_name
         for label in reversed(labels):
             assert match
             start, end = match.span(label)
@@ -98,6 +98,6 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
         if "framework" in labels:
             labels["framework"] = unquote(labels["framework"])
 
-        kind, suffix = ("counter", "_total") if _COUNTERS.fullmatch(path) else ("gauge", "")
+        kind, suffix = ("counter", "_total") if _COUNTERS.fullmatch(mesos_name) else ("gauge", "")
         exposition.add(f"mesos_{name}{suffix}", value, kind, f"{help_text} in /metrics/snapshot", labels)
     return exposition.text()
