@@ -28,7 +28,11 @@ _RTF_GATEWAY = 0x2
 _INTERNAL_DEVICE = re.compile(r"lo|docker.*|br-[0-9a-f]{12}|(veth|virbr|lxcbr|lxdbr|cni|podman|mesos-).*")
 """Devices that lead only to the host's own containers and virtual machines."""
 _END_OF_ANSWER = "0.0.0.1"
-"""A marker between getent's answers. getent prints nothing for an unknown name, but always echoes this address."""
+"""An address that separates the answers when one `getent` call looks up many names.
+
+getent prints nothing for an unknown name, so its answers could not be matched to the names. The script therefore passes
+this address after each name, and getent always echoes an address.
+"""
 
 
 class Interface(NamedTuple):
@@ -73,13 +77,13 @@ class NetworkFacts:
     machine: str = ""
     """An id of the running machine, or "" if unknown.
 
-    It reveals when two entries lead to the same machine. Clones of a machine have different ids.
+    The id reveals when the inventory lists the same machine twice. Clones of a machine have different ids.
     """
     interfaces: tuple[Interface, ...] = ()
     """The host's addresses.
 
-    Listing all addresses needs the program `ip`. The script usually skips that step if the SSH login arrived at the
-    host's entry, and then reports only that one address.
+    Listing all addresses needs the program `ip`. To save time, the script usually skips that program if the host's
+    entry equals `login_address`. This field then has only that one address.
     """
     login_address: str = ""
     """The host's own address at which the SSH login arrived."""
@@ -87,16 +91,17 @@ class NetworkFacts:
     """By host name, the addresses to which this host resolves the name.
 
     Every host looks up its own entry and the servers' entries. A server looks up the entries of all hosts. Entries that
-    are IP addresses are skipped. A host that looks up its own entry also looks up the name that `hostname` prints.
+    are IP addresses are skipped. If the host's own entry is looked up, the name that `hostname` prints is looked up
+    too.
     """
     routes: tuple[IpRoute, ...] = ()
     """The IPv4 routes, except for the default route."""
     peers: tuple[IPv4Address, ...] = ()
-    """Addresses that the host must still reach, so that the network of Docker's bridge must not contain them.
+    """Outside addresses that the host talks to. Docker's bridge must not get a network that contains any of them.
 
-    Only addresses that mesosctl cannot read from the inventory are listed. These are the addresses of HTTP proxies that
-    the inventory gives by name. If the Docker engine is not running yet, the host's name servers and the peers of its
-    open connections are listed too.
+    Addresses that are written in the inventory are not repeated here. The field has the resolved addresses of the
+    inventory's HTTP proxies. If the Docker engine is not running yet, the field also has the host's name servers, and
+    the remote ends of the host's open connections.
     """
     daemon_json: str | None = None
     """The content of Docker's daemon.json. None if there is no such file, or if the engine is already running."""
@@ -115,7 +120,13 @@ class NetworkFacts:
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Return the shell variables that `facts/network.sh` reads."""
+    """Return the shell variables that `facts/network.sh` reads.
+
+    - `own_address` is the host's entry, if the entry may be the address at which other hosts reach this host.
+    - `own_name` is "1" if the host's own entry is among the names in `lookups`.
+    - `bridged` is "1" if the host will have a Docker bridge.
+    - `has_names` is "1" if the host will run the cluster's DNS service.
+    """
     has_docker_bridge = host.has(Role.AGENT) and cluster.docker.source != "none"
     own_name = _list_resolvable_names((host,))
     other_names = _list_names_of_all_hosts(cluster) if host.is_server else _list_names_of_servers(cluster)
@@ -148,8 +159,8 @@ def _list_resolvable_names(hosts: Iterable[Host]) -> tuple[str, ...]:
     IP addresses are omitted. Names that only the operator's machine knows, such as aliases from ssh_config, are omitted
     too, because looking them up would only waste time.
     """
-    # `host.place.kind` says where a host's address came from. With these two kinds, it did not come from resolving the
-    # entry: it was FOUND among the host's interfaces, or GIVEN in the inventory.
+    # `host.place.kind` says where a host's address came from. FOUND means that mesosctl found the address among the
+    # host's interfaces, and GIVEN that the inventory states it. In both cases the entry is only a name for SSH.
     unknown_to_others = (AddressKind.FOUND, AddressKind.GIVEN)
     resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
     return tuple(host.entry for host in resolvable if not is_address(host.entry))
@@ -188,7 +199,7 @@ def _parse_lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, .
     """
     answers: list[tuple[str, ...]] = []
     addresses: list[str] = []
-    # getent prints each address three times, followed by STREAM, DGRAM and RAW. Use only the first of those.
+    # getent prints each address on three lines, for the socket types STREAM, DGRAM and RAW. Use only the STREAM line.
     for address, kind in pairwise(words):
         if kind != "STREAM":
             continue

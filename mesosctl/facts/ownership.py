@@ -1,11 +1,11 @@
 """Facts about which files and ports on a host belong to mesosctl, and which belong to other programs.
 
 Safety checks use these facts, so that mesosctl never overwrites another program's files or takes its ports. Each host
-keeps a "manifest", a list of the changes that mesosctl has made on it. `facts/ownership.sh` reads mesosctl's files from
-the manifest.
+keeps a "manifest", which lists the changes that mesosctl has made on the host. `facts/ownership.sh` prints the paths in
+that manifest, and the ports that are in use.
 
 An "occupant" is another program's file, directory or listening process that obstructs an installation. This module only
-defines the occupants' classes. `mesosctl.engine.claim_conflicts` finds them with a second script.
+defines the occupants' classes. `mesosctl.engine.claim_conflicts` finds the occupants.
 """
 
 from __future__ import annotations
@@ -31,8 +31,9 @@ class ForeignDirectory:
     key: str
     """The inventory key that sets the directory."""
     data: tuple[str, ...] = ()
-    """The names of the files in the directory that look like the service's data. The service would use them as its
-    own.
+    """The names of the files in the directory that look like the service's data.
+
+    If the service were started, it would treat these files as its own data.
     """
     others: tuple[str, ...] = ()
     """The names of the first few other files in the directory."""
@@ -49,7 +50,7 @@ class ForeignListener:
     key: str
     """The key of the inventory that sets the port."""
     holder: str
-    """The name of the process, and its unit if it has one."""
+    """The name of the process, with its systemd unit if that is known."""
     is_replaceable: bool = False
     """Whether the process runs the same program as the service, so that the service can start in its place."""
 

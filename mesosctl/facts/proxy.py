@@ -25,9 +25,10 @@ FILES = (
     "/etc/systemd/system/docker.service.d/http-proxy.conf",
     "/etc/mesos-container-proxy.json",
 )
-"""The files in which mesosctl writes the proxy's address and credentials. The inventory can turn each of them off."""
+"""The files into which mesosctl writes the proxy's address and credentials. Each file is optional in the inventory."""
 
 _SERVER = re.compile(r"([A-Za-z0-9._-]+)(?::[0-9]+)?")
+"""Matches `HOST` or `HOST:PORT`, and captures the host."""
 
 
 class TrialResult(StrEnum):
@@ -59,7 +60,7 @@ class ProxyTrial:
 
 @frozen(kw_only=True)
 class ProxyOverride:
-    """A file that overrides mesosctl's proxy settings for a tool, with another proxy or other credentials."""
+    """A file that makes a tool use another proxy, or other credentials, than those that mesosctl has configured."""
 
     tool: str
     path: str
@@ -82,7 +83,7 @@ class ProxyFiles:
     settings: str = field(default="", repr=False)
     """The lines of `FILES` that contain a proxy's URL, and the line `export no_proxy=…` for login shells."""
     docker: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """The content of Docker's systemd drop-in, and of mesosctl's block in Docker's environment file, by path."""
+    """By path, Docker's proxy settings: its whole systemd drop-in, and mesosctl's lines in its environment file."""
     apt_hosts: tuple[str, ...] = ()
     """The host names of apt's package sources. They are collected only if the inventory's `no_proxy` lists domains."""
 

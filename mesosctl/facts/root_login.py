@@ -1,8 +1,8 @@
 """Decides whether a host's sshd lets a master log in as root with the "nodes' key".
 
-The nodes' key is an SSH key that the masters hold. Scripts such as `mesos-start-cluster.sh` use it to start services on
-the other hosts. `mesosctl check` and `mesosctl verify` both run `sshd -T` on the host, and evaluate its output here by
-the rules of sshd_config(5).
+The nodes' key is an SSH key that the Mesos masters hold. Scripts such as `mesos-start-cluster.sh` use the key to start
+services on the other hosts. `mesosctl check` and `mesosctl verify` both run `sshd -T` on the host, which prints sshd's
+effective settings. This module evaluates those settings by the rules of sshd_config(5).
 """
 
 from __future__ import annotations
@@ -15,6 +15,9 @@ from dataclasses import field
 from mesosctl.model.known_hosts import matches_patterns
 from mesosctl.support.frozen import frozen
 
+# The command first splits SSH_CONNECTION, so that $3 and $4 are the address and port at which the current login has
+# arrived. It then asks sshd for the settings that would apply if root connected to that address from the master, and
+# keeps the relevant keywords. Finally it prints root's groups.
 SSHD_SETTINGS_COMMAND = """(
 	set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}
 	PATH=$PATH:/usr/sbin sshd -T -C "user=root,host=$master,addr=$master,laddr=$3,lport=$4" 2>/dev/null |
@@ -40,7 +43,8 @@ class RootLogin:
     """The values of each sshd keyword, in lower case as sshd prints it. The extra key `groups` lists root's groups."""
 
     def find_obstacle(self, client: str, *, has_forced_command: bool) -> str:
-        """Return the setting that refuses the nodes' key from the address `client`, or "" if none does.
+        """Return the setting that refuses a login with the nodes' key from the address `client`, or "" if there is
+        none.
 
         `has_forced_command` says whether the key's line in authorized_keys has a `command=` option.
         """
@@ -57,8 +61,8 @@ class RootLogin:
 
     def _check_access_lists(self, client: str) -> str:
         """Return why AllowUsers, DenyUsers, AllowGroups or DenyGroups refuses root, or "" if none does."""
-        # A pattern that cannot be evaluated gets the benefit of the doubt: it does not deny root, and it does allow
-        # root.
+        # Some patterns cannot be evaluated here (see `_matches_root`). Assume that such a pattern lets root in, to
+        # avoid a false alarm.
         if any(_matches_root(pattern, client, if_unknown=False) for pattern in self._values("denyusers")):
             return "DenyUsers has root"
         users = self._values("allowusers")
@@ -123,10 +127,10 @@ def _matches_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
 
 
 def _as_pattern(source: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> str:
-    """Convert one of the SOURCES of a pattern `USER@SOURCES` into a form that `matches` understands.
+    """Convert one of the SOURCES of a pattern `USER@SOURCES` into a form that `matches_patterns` understands.
 
-    `matches` knows wildcards, but not networks such as `10.0.0.0/8`. So a network that contains `address` is replaced
-    by that address. Any other source is returned unchanged.
+    `matches_patterns` knows wildcards, but not networks such as `10.0.0.0/8`. So a network that contains `address` is
+    replaced by that address. Any other source is returned unchanged.
     """
     network = source.removeprefix("!")
     with suppress(ValueError):

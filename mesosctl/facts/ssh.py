@@ -1,9 +1,9 @@
-"""Facts about the SSH server of a host, and the keys that it accepts.
+"""Facts about the SSH server of a host, and the keys that the server accepts.
 
-A "control machine" is a machine that runs mesosctl, and it logs in to the hosts with its "operator key". The masters
-share another key, the "nodes' key", for logging in to the other hosts.
+A "control machine" is a machine that runs mesosctl. Each control machine logs in to the hosts with its own "operator
+key". The Mesos masters share another key, the "nodes' key", for logging in to the other hosts.
 
-`facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read` parses its output.
+`facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read` parses the script's output.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class SshFacts:
     """Facts about the SSH server of a host and the keys that it accepts."""
 
     login: str = ""
-    """The user who logged in and used sudo, "" for root."""
+    """The user as whom mesosctl has logged in before using sudo, or "" if mesosctl has logged in as root."""
     port: int | None = None
     """The port on which sshd listens, or None if mesosctl did not connect by SSH.
 
@@ -34,8 +34,9 @@ class SshFacts:
     authorized_keys: Mapping[str, str] = field(default_factory=dict)
     """By user, the path of the authorized_keys file that sshd reads, or `none` if it reads no such file."""
     operator_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """By user, the operator keys in the authorized_keys file. Each control machine that has set up the host adds
-    one.
+    """By user, the operator keys in the authorized_keys file.
+
+    There is a key for each control machine that has set up the host.
     """
     has_node_key: bool = False
     """Whether the host is a master that has the private half of a nodes' key."""
@@ -44,7 +45,11 @@ class SshFacts:
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Return the shell variables that `facts/ssh.sh` reads."""
+    """Return the shell variables that `facts/ssh.sh` reads.
+
+    `node_key` is the path of the nodes' private key on a master. `node_key_sum` is the digest of the control machine's
+    copy of that key. The script compares the digests, so that the key is only sent back if it differs.
+    """
     private = cluster.keys.node_private
     content = f"{private.reveal().strip()}\n" if private else ""
     return {
@@ -65,6 +70,7 @@ def read(answer: PrintedValues) -> SshFacts:
     node_key = answer.first("node_key")
     differing_key = None
     if node_key not in ("", "same"):
+        # `Secret` keeps the key out of logs. Its `reference` says where the value came from.
         differing_key = Secret(reference="the masters", value=base64.b64decode(node_key).decode(errors="replace"))
 
     port = answer.first("ssh_port")

@@ -40,16 +40,18 @@ class DataDirectory:
 
     path: str
     snapshots: bool = False
-    """Whether a server has used the directory for snapshots. True if `version-2` exists, even with no snapshot in it
-    yet.
+    """Whether a server has used the directory for snapshots.
+
+    This is also true if `version-2` exists, but has no snapshot in it yet.
     """
     logs: bool = False
     """Whether it has transaction logs."""
     commits: bool = False
     """Whether clients have written data."""
     identity: str = ""
-    """The directory's device and inode, which show whether two paths lead to the same directory. "" if it is
-    missing.
+    """The directory's device and inode, or "" if the directory is missing.
+
+    This value shows whether two paths lead to the same directory.
     """
     owner: str = ""
     """The `USER:GROUP` of its `version-2`, or of the directory itself if there is no `version-2`."""
@@ -81,10 +83,12 @@ class ZooKeeperFacts:
     """Facts about a ZooKeeper server on a host, whoever installed it."""
 
     config: str = "absent"
-    """The state of /etc/zookeeper/conf/zoo.cfg: `absent`, `read` or `unreadable`.
+    """The state of the server's configuration file: `absent`, `read` or `unreadable`.
 
-    A file that sets no data directory counts as unreadable. A running server may have its configuration file at another
-    path. If such a server uses the inventory's data directory, its file is read instead.
+    A file that sets no data directory counts as unreadable.
+
+    The file is normally /etc/zookeeper/conf/zoo.cfg. But a running server may use the inventory's data directory with a
+    configuration file at another path. That other file is then read instead.
     """
     settings: Mapping[str, str] = field(default_factory=dict)
     """The settings in the configuration file."""
@@ -95,7 +99,7 @@ class ZooKeeperFacts:
     started: bool = False
     """Whether mesosctl has started a server here, and has not removed it since."""
     pending: bool = False
-    """Whether the server still needs a restart for a changed configuration, because an earlier run was interrupted."""
+    """Whether an interrupted run of mesosctl has changed the configuration, and has not restarted the server yet."""
     mode: str = ""
     """The server's state, which is one of:
 
@@ -116,19 +120,22 @@ class ZooKeeperFacts:
     The value is the source directory.
     """
     size_mb: int = 0
-    """The size of the data. It is measured only if the inventory declares new data directories, so the data must
-    move.
+    """The size of the data.
+
+    The size is only measured if the data must be moved, because the inventory declares new data directories.
     """
     processes: tuple[ZooKeeperProcess, ...] = ()
     without_snapshot: frozenset[str] = frozenset()
     """The directories that have a `version-2` with no snapshot in it.
 
-    A directory is not listed if mesosctl has marked its transaction log as complete, because it then needs no snapshot.
+    A transaction log that goes back to the very first transaction needs no snapshot. If mesosctl has marked a
+    directory's log as complete in this way, the directory is not listed.
     """
     acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
     """The ZooKeeper logins of mesosctl clusters that appear in the data's access lists, as `USER:DIGEST`.
 
-    They show whom leftover data belongs to. The data is searched only if mesosctl has not started a server here.
+    These logins show which cluster has left the data behind. The data is searched only if mesosctl has not started a
+    server on this host.
     """
     foreign_scripts: frozenset[str] = frozenset()
     """The scripts, such as `zkCli.sh`, that mesosctl would install but that the host already has from elsewhere."""
@@ -142,8 +149,8 @@ class ZooKeeperFacts:
     def log_dir(self) -> str:
         """The directory that holds the installed server's transaction log, or "".
 
-        This is normally `dataLogDir`. But if someone has set `dataLogDir` without moving the logs, they are still in
-        `dataDir`, and `dataDir` is returned. ZooKeeper 3.5 and later does not start in that case.
+        This is normally `dataLogDir`. But someone may have set `dataLogDir` without moving the logs. The logs are then
+        still in `dataDir`, so `dataDir` is returned. ZooKeeper 3.5 and later refuses to start in that case.
         """
         configured_dir = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
         logs_were_left_behind = self.get_directory(self.data_dir).logs and not self.get_directory(configured_dir).logs
@@ -174,7 +181,7 @@ class ZooKeeperFacts:
         return peers
 
     def get_directory(self, path: str) -> DataDirectory:
-        """Return the facts of a data directory. An unknown path gives an empty one."""
+        """Return the facts of a data directory. For an unknown path, return the facts of an empty directory."""
         return self.directories.get(path, DataDirectory(path=path))
 
 
@@ -192,7 +199,11 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> ZooKeeperFacts:
-    """Parse the output of `facts/zookeeper.sh`."""
+    """Parse the output of `facts/zookeeper.sh`, which consists of `KEY VALUE` lines.
+
+    `answer.first(key)` returns the first value for a key, or "". `all` returns all the values, and `pairs` splits each
+    value at its first space.
+    """
     config, _, ours = answer.first("zookeeper_config").partition(" ")
     mode, _, version = answer.first("zookeeper_answer").partition(" ")
     records = frozenset(path for _, path in answer.pairs("zookeeper_record"))

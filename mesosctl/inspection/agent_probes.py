@@ -1,8 +1,8 @@
 """Tests Mesos agents end to end, for `mesosctl doctor` and `mesosctl verify`.
 
-The *probe* launches a short-lived task on each agent, reads the task's log through the agent's API, and connects to the
-task's port from Marathon's hosts. The tasks belong to a temporary framework, which Mesos removes when mesosctl
-disconnects.
+The test is called the *probe*, and has three steps. It launches a short-lived task on each agent, reads the task's log
+through the agent's API, and connects to the task's port from Marathon's hosts. The tasks belong to a temporary
+framework, which Mesos removes when mesosctl disconnects.
 
 mesosctl reaches the masters and agents through an SSH tunnel to the leading master. If sshd on that master does not
 forward connections, mesosctl connects directly (see `probe_route.py`).
@@ -35,7 +35,10 @@ LOG_SECONDS = 15.0
 """How long to wait for the task's first line of output."""
 _THREADS = 32
 _LISTENING, _IDLE = "probe: listening", "probe: idle: "
-"""The task (probe_task.sh) prints `_LISTENING` once it listens on its port, or else `_IDLE` followed by the reason."""
+"""The lines that the task (probe_task.sh) prints.
+
+The task prints `_LISTENING` once it listens on its port. If it cannot listen, it prints `_IDLE` and the reason.
+"""
 
 
 class ProbeVerdict(StrEnum):
@@ -120,7 +123,7 @@ def probe_over(
             # `launch` records in each task whether it is running, or why it has failed.
             launch(framework, {task.agent_id: task for task in tasks}, pool)
 
-            # The result is None for a task that listens, because its port is still to be tested.
+            # A result is None if the task listens. That agent's result then depends on the test of the port.
             results = list(pool.map(lambda task: _check_task_log(cluster, task, connect), tasks))
             listening = [task for task, result in zip(tasks, results, strict=True) if result is None]
             blocked = _find_blocked_ports(route, marathons, listening, pool)
@@ -191,9 +194,10 @@ def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], 
 def _find_blocked_ports(
     route: ProbeRoute, sources: Sequence[Host], tasks: Sequence[ProbeTask], pool: Executor
 ) -> dict[str, AgentProbe]:
-    """Connect from each of `sources` to each task, and return a failure for each agent that some source cannot reach.
+    """Connect from each of the hosts in `sources` to each task, and return the failures by the agent's host name.
 
-    A source is ignored if mesosctl cannot log in to it. Raises MesosctlError if mesosctl cannot log in to any source.
+    An agent fails if any source cannot reach its task. A source is ignored if mesosctl cannot log in to that source.
+    Raises MesosctlError if all the logins fail.
     """
     targets = [(task.host.address, task.port) for task in tasks]
     if not targets:
@@ -201,7 +205,8 @@ def _find_blocked_ports(
 
     attempts = {source.name: pool.submit(route.try_connections, source, targets) for source in sources}
     answered = {name: attempt for name, attempt in attempts.items() if not attempt.exception()}
-    # If every attempt has raised an error, use the failed attempts, so that `result()` raises the first error.
+    # Normally only the sources that have answered count. If no source has answered, call `result()` on a failed
+    # attempt, which raises that attempt's error.
     failures = {name: attempt.result() for name, attempt in (answered or attempts).items()}
 
     blocked = {}

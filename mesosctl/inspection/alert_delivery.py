@@ -26,8 +26,8 @@ from mesosctl.tasks.monitoring import alertmanager, configuration
 DELIVERY_TIMEOUT = 120
 """Seconds to wait for a delivery.
 
-The limit is long because clustered Alertmanagers take turns. An Alertmanager first waits 15 seconds for each peer that
-is ahead of it, and then tries a receiver for up to 30 seconds.
+The limit is long because clustered Alertmanagers send in a fixed order, to avoid duplicates. An Alertmanager first
+waits 15 seconds for each peer that precedes it in that order. It then tries a receiver for up to 30 seconds.
 """
 _SAMPLE = re.compile(r'alertmanager_(notification\w+)_total\{.*?integration="(\w+)".*\} (\S+)')
 """Matches a line of `/metrics`. Its groups are the counter's name, the integration and the value."""
@@ -114,7 +114,8 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
         )
 
     # The test alert bypasses Prometheus, but real alerts come from Prometheus. So first check that Prometheus is
-    # running and set up to send alerts. If it is, its configuration mentions the file with Alertmanager's password.
+    # running and set up to send alerts. Prometheus needs Alertmanager's password for that, so search its configuration
+    # for `ALERTS_PASSWORD`, the path of the password file.
     ask_prometheus = configuration.build_prometheus_request(cluster, "/api/v1/status/config")
     if not run_command(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
         fix = "run mesosctl bootstrap and mesosctl start-cluster"
@@ -144,7 +145,7 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
 
 
 def _explain_result(integration: str, delivered: bool | None, log: list[str]) -> str:
-    """Return why an alert was not delivered, or "" if it was. `delivered` is the result of `judge_delivery`."""
+    """Return why an alert was not delivered, or "" if it was. `delivered` is None if the wait has timed out."""
     if delivered:
         return ""
     if reason := alertmanager.find_failure_reason(integration, log):
@@ -166,8 +167,11 @@ def read_counters(lines: list[str]) -> Counters:
 def judge_delivery(change: Counters, integration: str, receiver_count: int) -> bool | None:
     """Return whether all receivers of an integration have accepted the alert, or None if that is not known yet.
 
-    `change` is how much the counters have grown since the alert was posted. The counters include other alerts, which
-    could be mistaken for ours. So success requires that every notification which has begun has also been accepted.
+    `change` is how much the counters have grown since the alert was posted. Alertmanager counts a "notification" when
+    it begins to send an alert to a receiver, and a "request" for each attempt to send.
+
+    The counters include other alerts, whose delivery could be mistaken for the test alert's. So there must be an
+    accepted request for every receiver, and also for every notification that has begun.
     """
     if change[integration, "notifications_failed"]:
         return False

@@ -6,6 +6,9 @@ state folder for that cluster.
 
 Many commands refresh the cache as a side effect, when they query the hosts for *facts* (their current state). This
 module serves the other commands, which would otherwise work with a missing or outdated cache.
+
+A `DeclaredCluster` is the cluster as the operator's inventory file describes it. `resolve_cluster` completes that
+description with the cache, and with facts if any are given.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ from mesosctl.tasks.safety_checks import identity as identity_checks
 
 
 def is_cache_incomplete(cluster: Cluster) -> bool:
-    """Whether the cache visibly lacks something: the cluster's secrets, or information about a host of the inventory.
+    """Whether the cache lacks the cluster's secrets, or lacks information about a host of the inventory.
 
     No host is contacted, so a cache that is merely outdated is not noticed.
     """
@@ -36,17 +39,19 @@ def is_cache_incomplete(cluster: Cluster) -> bool:
         return True
 
     if record := read_cached(state):
-        # A host's `entry` is the name or address by which the inventory lists it. The keys of `record.roles` are
-        # entries.
+        # A host's `entry` is the name or address by which the inventory lists the host. The record knows a host if the
+        # entry is a key of `record.roles`, or is among the further addresses from the servers' configuration files.
         recorded = {*record.roles, *record.other_addresses}
         return any(host.entry not in recorded for host in cluster.hosts)
 
-    # Without a cached record, something is lacking unless every host's SSH host key and IP address are known anyway.
+    # There is no cached record. The record is not needed if every host's SSH host key and IP address are already known.
     return not all(host.host_keys and is_address(host.ip) for host in cluster.hosts)
 
 
 def catch_up(declared: DeclaredCluster) -> Record | None:
-    """Refresh the cache from the servers, and return their record. The caller must then read the inventory again.
+    """Refresh the cache from the servers, and return the servers' record.
+
+    The caller must then read the inventory again, because the cached values become part of the cluster when it is read.
 
     Returns None if no server answers, or if the servers belong to another cluster. Neither case is reported here,
     because the calling command will run into the same problem and report it.
@@ -56,7 +61,8 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
     if not facts:
         return None
 
-    # If the inventory does not name the cluster, use the name that the servers have recorded.
+    # If the inventory does not name the cluster, use the name that the servers have recorded. `refresh_only` updates
+    # just the record, the addresses and the certificates, which is needed because not all hosts were asked.
     named = cache.adopt_recorded_name(cluster, facts) or cluster
     cluster = resolve_cluster(named, facts, refresh_only=True)
     # Do not cache anything if there are signs that the servers belong to another cluster.
@@ -69,8 +75,8 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
 def separate_state_folder(declared: DeclaredCluster) -> str:
     """Give the cluster its own state folder, if it has been using the folder of another cluster with the same name.
 
-    If the cluster got a new folder, returns a note for the operator, and the caller must read the inventory again.
-    Returns "" if nothing had to change.
+    If the cluster gets a new folder, this function returns a note for the operator, and the caller must read the
+    inventory again. Otherwise it returns "".
     """
     cluster = resolve_cluster(declared)
     # Ask the hosts only if the folder looks like another cluster's.
@@ -85,9 +91,9 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
         f"keys in {new_folder}"
     )
 
-    # The new folder has no secrets yet. They will be fetched from the hosts if services are already installed, and are
-    # kept if the operator has imported them to rebuild the cluster. Otherwise new secrets will be generated, so say
-    # that.
+    # The new folder has no secrets yet. If services are already installed, the secrets will be fetched from the hosts.
+    # If the operator has imported secrets to rebuild the cluster, those will be used. In all other cases mesosctl will
+    # generate new secrets, and the note warns of that.
     is_installed = any(host_facts.enabled for host_facts in facts.values())
     if is_installed or folder.is_being_rebuilt(cluster, facts):
         return note
@@ -95,8 +101,9 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
 
 
 def _gather_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
-    """Return the facts of the hosts by name. A host is left out if it does not answer or its SSH key cannot be
-    verified.
+    """Return the facts of the hosts, by host name.
+
+    A host is left out if it does not answer, or if its SSH host key cannot be verified.
     """
     from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
     from mesosctl.transport.host_key_scan import select_verifiable_hosts

@@ -1,8 +1,8 @@
-"""The part of `mesosctl doctor` that uses apps as a client would: by URL, by DNS name and by virtual IP (VIP).
+"""The part of `mesosctl doctor` that tests whether clients can reach apps: by URL, DNS name and virtual IP (VIP).
 
-`run_probes` runs the test scripts of `probe_clients.py`. The hosts with the role `ingress` (the HTTP load balancer)
-test the URLs. The hosts with the role `names` (the DNS service) test DNS names and VIPs. `ClientProbeResults` holds the
-results, and turns the failures into the problems that `doctor` lists.
+`run_probes` runs the test scripts ("probes") of `probe_clients.py`. The hosts with the role `ingress` (the HTTP load
+balancer) test the URLs. The hosts with the role `names` (the DNS service) test DNS names and VIPs. `ClientProbeResults`
+holds the results, and turns the failures into the problems that `doctor` lists.
 """
 
 from __future__ import annotations
@@ -24,7 +24,10 @@ _URL_FIXES = {
         "and that no firewall keeps this host from the agent's port range"
     ),
 }
-"""Advice for a URL that is not served, by the place where the request failed. `task` means the app's own task."""
+"""Advice for a URL that is not served.
+
+The key is the probe's `fault`, which says where the request failed. `task` means that the app's task did not answer.
+"""
 _PROXY_EXEMPTION_FIX = (
     "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
     ".l4lb.thisdcos.directory to their no_proxy"
@@ -49,16 +52,18 @@ class ClientProbeResults:
     def find_causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
         """Yield one problem for each kind of failure that the probes found.
 
-        `troubled_apps` has the ids of the apps that `doctor` already lists as broken. If the task of such an app does
-        not answer, the app's URL is not reported again.
+        `troubled_apps` has the ids of the apps that `doctor` already lists as broken. It is no surprise if the task of
+        such an app does not answer, so that failure is not reported again for the app's URL.
         """
+        # PROXIED means that a task would send requests for the cluster's own names to the HTTP proxy.
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
             yield _make_problem(
                 "names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _PROXY_EXEMPTION_FIX
             )
 
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
-            # The client `command` stands for a task that runs outside of any container.
+            # `probe.client` is the kind of task that the probe has imitated. `command` is a task outside of any
+            # container.
             only_host_lookups_fail = all(
                 (probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed
             )
@@ -78,8 +83,8 @@ class ClientProbeResults:
 def run_probes(run: Run, faulty: Collection[str]) -> ClientProbeResults:
     """Run the probes on the hosts with the role `names` or `ingress`, and return the results.
 
-    `run` provides the SSH connections. The hosts in `faulty` are skipped, because their probes would only time out and
-    repeat a known fault.
+    `run` provides the SSH connections. `faulty` has the names of the hosts that are already known to have a problem.
+    These hosts are skipped, because their probes would only time out.
     """
 
     def build_program(host: Host) -> str:
@@ -87,8 +92,8 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientProbeResults:
             Role.NAMES: probe_clients.build_names_program(run.cluster),
             Role.INGRESS: probe_clients.build_urls_program(),
         }
-        # The shell function `tell KEY VALUE` sends a value back to mesosctl. Here the key is the role, and each line of
-        # the probe's output is a value.
+        # Run each probe in a subshell, and send each line of its output back with the shell function `tell KEY VALUE`.
+        # The key is the role, so that `answer.all(role)` below returns the output of that role's probe.
         return "".join(
             f'(\n{text}\n) </dev/null | while read -r _line; do tell {role} "$_line"; done\n'
             for role, text in programs.items()
@@ -109,8 +114,9 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientProbeResults:
 
 
 def _make_problem(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
-    """Return one problem that lists the first few failed probes. If `fix` is empty, the advice is to restart
-    `service`.
+    """Return one problem that lists the first few failed probes.
+
+    If `fix` is empty, the advice is to read the log of `service`, and to restart that service.
     """
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
     lines = [f"{probe.host}: {probe.failure}" for probe in failed[:MAX_LISTED_NAMES]]

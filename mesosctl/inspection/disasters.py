@@ -1,10 +1,12 @@
 """Recognizes the two failures of ZooKeeper that no restart repairs: lost data, and a lost quorum.
 
-`status`, `doctor`, `start-cluster`, `bootstrap` and the `recover` commands all use this module, so that they agree. The
-argument `facts` always has what each reachable host has reported, by host name.
+`status`, `doctor`, `start-cluster`, `bootstrap` and the `recover` commands all use this module, so that they agree. In
+all functions, `facts` maps the name of each reachable host to what that host has reported. `unreachable` has the names
+of the hosts that did not answer. A "server" is a ZooKeeper server.
 
-Lost data first shows as empty data directories. That sign disappears when ZooKeeper starts again, which systemd may do
-by itself. A second sign remains: the agents still run tasks of a Marathon whose framework id is no longer in ZooKeeper.
+Lost data can be recognized in two ways. While ZooKeeper is stopped, its data directories are empty. But systemd may
+start ZooKeeper again, which then writes new files. After that, only the agents show the loss: they still run tasks of a
+Marathon whose framework id is no longer in ZooKeeper.
 """
 
 from __future__ import annotations
@@ -31,13 +33,14 @@ LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
 """The znode below `marathon.zk_path` in which Marathon keeps its framework id.
 
-This holds for the "bundled" Marathon, which is mesosctl's own implementation. It spreads its keys over 64 folders, by
-the checksum of each key.
+This path is only valid for the "bundled" Marathon, which is mesosctl's own implementation. That Marathon spreads its
+keys over 64 folders, by the checksum of each key.
 """
 ABANDONED_NODE = "/abandoned"
 """The znode below `marathon.zk_path` that lists the "abandoned" framework ids.
 
-These are the ids of former Marathons whose lost state the operator has decided not to restore.
+After a loss of data, the operator may decide to go on without restoring Marathon's state. Marathon's old framework id
+is then listed here, so that its remaining tasks are no longer reported as a sign of lost data.
 """
 CONNECT_SECONDS = 10
 
@@ -55,7 +58,7 @@ def list_serving_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Hos
 
 
 def detect_lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
-    """Return a problem if too few servers are reachable for a quorum, but some of them still have the data."""
+    """Return a problem if too few servers are reachable for a quorum, but some reachable server still has the data."""
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     silent = [name for name in servers if name in unreachable]
     # A data directory has `commits` if clients have written data to it.
@@ -79,12 +82,14 @@ def detect_emptied_majority(
 ) -> Problem | None:
     """Return a problem if too few servers still have the data for a quorum, because others were reinstalled or emptied.
 
-    Nothing is reported if some server was not even contacted, that is, if it is neither in `facts` nor in
-    `unreachable`.
+    A command may have asked only some of the servers. In that case nothing is reported, because the servers that were
+    not asked may have the data.
     """
     ensemble = minority.find_minority(cluster, facts)
     if not ensemble:
         return None
+    # `ensemble.silent` has the servers that are missing from `facts`. If such a server is not in `unreachable`, it was
+    # never asked.
     were_all_contacted = set(ensemble.silent) <= set(unreachable)
     return ensemble.to_problem(cluster) if were_all_contacted else None
 
@@ -92,7 +97,7 @@ def detect_emptied_majority(
 def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """Return a problem if no ZooKeeper server has the cluster's state any more.
 
-    An empty server that can copy the state from the others is not a loss.
+    It is not a loss if one server is empty, but can copy the state from the other servers.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
 
@@ -118,10 +123,10 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
 
 
 def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
-    """Return a problem if no server has data although the cluster's agents have run, as after reinstalling all servers.
+    """Return a problem if all servers seem to have been reinstalled: they have no data, but the agents have run before.
 
-    Unlike the other problems here, this one does not stop `bootstrap`. The servers must be installed before a backup
-    can be restored.
+    Unlike the other problems here, this problem does not stop `bootstrap`. The reason is that `bootstrap` must install
+    the servers before a backup can be restored.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
     have_all_answered = all(name in facts for name in servers)
@@ -147,7 +152,7 @@ def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> 
 def list_marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
     """Return the tasks of the cluster's current and former Marathons.
 
-    They are read from the agents' checkpoints. Only agents of mesosctl's own Mesos provide this information.
+    The tasks are read from the agents' checkpoints. Only agents of mesosctl's own Mesos provide this information.
     """
     reports = (report_from_disk(name, host_facts.mesos) for name, host_facts in facts.items())
     return [task for report in reports for task in report.tasks if task.framework == get_framework_name(cluster)]

@@ -59,8 +59,8 @@ def find_full_disks(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
 def find_warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     """Return a warning for each disk that is filling up, but not full yet.
 
-    An agent deletes dispensable files by itself when a disk fills up. On an agent, the warning therefore means that
-    this was not enough.
+    An agent deletes old sandboxes and destroyed volumes by itself when a disk fills up. A warning for an agent's disk
+    therefore means that deleting those files has not freed enough space.
     """
     problems = (problem for status in hosts for problem in find_problems(cluster, status).values())
     return merge_problems(problem for problem in problems if problem.id == FILLING)
@@ -75,8 +75,9 @@ def find_problems(cluster: Cluster, status: HostStatus) -> dict[str, Problem]:
     for mount_point, space in status.disks.items():
         if space.is_full:
             problems[mount_point] = _make_full_problem(mount_point, space)
-        # FILLING means that the free space is close to the headroom, and SHORT that it is below the headroom. At least
-        # the default headroom is assumed, so that hosts without an agent get a warning too.
+        # `Pressure.FILLING` means that the free space is close to the headroom, and `Pressure.SHORT` that it is below
+        # the headroom. A host without an agent has a headroom of 0. Use at least the default headroom, so that such a
+        # host gets a warning too.
         elif space.pressure(max(headroom, DEFAULT_HEADROOM)) in (Pressure.FILLING, Pressure.SHORT):
             problems[mount_point] = _make_filling_warning(host, mount_point, space, headroom)
     return problems
