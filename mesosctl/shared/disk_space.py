@@ -1,8 +1,8 @@
 """Measures how full a file system is, in bytes and in inodes, and rates the result as a level of `Pressure`.
 
-The Mesos agent's garbage collector and the commands `status` and `doctor` all use this module, so that they agree. The
-"headroom" is the fraction of a disk that the agent tries to keep free. The "trash" is a folder that keeps the data of
-destroyed volumes for a while, so that the data can be recovered.
+The Mesos agent's garbage collector and the commands `mesosctl status` and `mesosctl doctor` all use this module, so
+that they agree. The "headroom" is the fraction of a disk that the agent tries to keep free. The "trash" is a folder
+that keeps the data of destroyed persistent volumes for a while, so that the data can be recovered.
 """
 
 from __future__ import annotations
@@ -18,13 +18,16 @@ FILLING_MARGIN = 0.1
 YOUNG_TRASH_SECONDS = 86400.0
 """An entry in the trash that is younger than this is deleted only if the disk is FULL, and not if it is SHORT."""
 COPY_PREFIX = "mesosctl-copy-"
-"""The name prefix of a folder in DISK/volumes that holds the copy of a volume during a backup or an export."""
+"""The name prefix of the folders that hold a copy of a volume during a backup or an export.
+
+These folders are in the directory `volumes` of the volume's disk.
+"""
 
 TOO_FULL_FOR_TRASH = "may be deleted at once: the disk is too full to keep a trash"
 """The warning that a command prints before it destroys a volume on a full disk.
 
-The volume's data may not be recoverable from the trash in that case. The agent first deletes less valuable files, but
-if that does not free enough space, it empties the trash too.
+On a full disk, the volume's data may not stay in the trash. The agent first deletes less valuable files. If that does
+not free enough space, the agent empties the trash too.
 """
 
 

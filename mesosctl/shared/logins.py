@@ -44,8 +44,9 @@ class LoginEntry(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown
     """
 
     def covers(self, path: str) -> bool:
-        """Return whether the absolute id of an app, a pod or a group equals a group in `groups`, or is inside such a
-        group.
+        """Return whether `path` is one of the account's `groups`, or is inside one of them.
+
+        `path` is the absolute id of a Marathon app, pod or group, such as `/shop/web`.
         """
         return any(f"{path}/".startswith(group.rstrip("/") + "/") for group in self.groups)
 

@@ -1,13 +1,13 @@
 """Compiles and matches regular expressions that users supply, within a bounded time.
 
 The Mesos master, Marathon and the mesosctl command use this module for placement constraints such as LIKE. A slow
-expression must not block a server. The syntax is the same as in Python's `re`, but the library `regex` does the
-matching, because `regex` accepts a timeout.
+expression must not block a server. Users write expressions in the syntax of Python's `re`. But the third-party library
+`regex` does the matching, because `regex` accepts a timeout.
 
 The timeout does not cover compiling. While compiling, `regex` expands every counted repetition, so `(a{1000}){1000}`
 takes a second and 260 MB. This module therefore first computes the expanded size of an expression, and refuses the
-expression if it is too large. The size is computed with the parser of `re` alone, because `re.compile` takes seconds
-for some character sets.
+expression if it is too large. To compute the size, it calls the internal parser of `re`. It avoids `re.compile`, which
+takes seconds for some character sets.
 """
 
 from __future__ import annotations
@@ -46,10 +46,10 @@ _AMBIGUOUS_TEXT = re.compile(
     """,
     re.VERBOSE,
 )
-"""Matches text that is literal for `re`, but has a special meaning for `regex`.
+"""Matches text that `re` takes literally, but that has a special meaning for `regex` and so needs escaping.
 
-The group `kept` matches existing escapes, so that they are left unchanged. The comments in the pattern say how `regex`
-would understand each of the other alternatives.
+The group `kept` matches existing escapes, so that they are left unchanged. Each other alternative has a comment that
+says how `regex` would misread the text.
 """
 
 

@@ -4,8 +4,8 @@ Start with `admit`. A definition must be valid, and must not ask for anything th
 So it must have no unsupported field, and no value that could not work in this cluster. The module also finds unknown
 fields, so that clients can be warned about them.
 
-An unsupported field or an unworkable value is tolerated if the app or pod is stored with it already. So an app that an
-earlier release of mesosctl accepted can still be scaled, restarted and rolled back.
+When an app or a pod is updated, an unsupported field or an unworkable value is tolerated if the stored definition
+already has it. So an app that an earlier release of mesosctl accepted can still be scaled, restarted and rolled back.
 
 Each `Kind` of definition ("app", "pod" or "group") has a "field table" in `field_table.py`. The table lists every known
 field with its `Treatment`. These treatments matter here:
@@ -56,7 +56,7 @@ COMMENT_PREFIXES = ("_", "#", "/", "$")
 """A field whose name begins with one of these prefixes counts as a comment, since JSON has no syntax for comments."""
 _KIND_OF_GROUP_MEMBERS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 _APP_SUBPATHS = ("restart", "tasks", "versions")
-"""The API's paths below an app, as in `/v2/apps/ID/tasks`. An id with such a last part would be ambiguous."""
+"""The API's paths below an app, as in `/v2/apps/ID/tasks`. An app id that ends with such a word would be ambiguous."""
 _MAX_ARGUMENT_BYTES = 2**17 - 1
 """The most bytes that Linux passes to a program in one argument, or in one `NAME=value`."""
 _TOO_LONG = "is longer than the 128 KiB that Linux allows; fetch it as a file"
@@ -73,20 +73,23 @@ class Setup(msgspec.Struct, frozen=True):
     """The settings of a Marathon server that determine which definitions it accepts."""
 
     network_name: str | None = None
-    """`--default_network_name`."""
+    """The value of Marathon's flag `--default_network_name`."""
     features: tuple[str, ...] = ()
-    """`--enable_features`."""
+    """The values of Marathon's flag `--enable_features`."""
     role: str = "*"
     """The Mesos role in which Marathon runs its tasks."""
     apache_mesos: bool = False
-    """Whether the agents run Apache Mesos, which supports images and container networks even without Docker."""
+    """Whether the agents run Apache Mesos instead of mesosctl's own Mesos.
+
+    Apache Mesos supports images and container networks even without Docker.
+    """
     reserves: bool = True
     """Whether Marathon has the role and the principal that it needs to reserve persistent volumes."""
     secrets: bool = False
     """Whether Marathon can store secrets, which requires `--secret_keys`."""
     limits: ServerLimits = ServerLimits()
     restores_apps: bool = False
-    """Whether Marathon supports restoring apps from a backup. mesosctl's Marathon does so since release 0.6.
+    """Whether Marathon supports restoring apps from a backup, which was added in mesosctl 0.6.
 
     A restore needs a Marathon that reads the label `MESOSCTL_NEVER_ROOT` and can rename instances.
     """
@@ -110,9 +113,9 @@ class UnknownField(NamedTuple):
 def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old: RunSpec | None = None) -> Spec:
     """Parse and check a definition, and return the app or pod if Marathon accepts it.
 
-    `raw` is the JSON, and `parse` turns the JSON into an app or a pod. If the definition replaces a stored definition,
-    `old` is the stored one. Raise InvalidJson if the JSON cannot be read, or a ValidationError that lists everything
-    that is wrong.
+    `raw` is the JSON, and `parse` turns that JSON into an app or a pod. `old` is the stored definition that the new
+    definition replaces, if any. Raise InvalidJson if the JSON cannot be read, or a ValidationError that lists
+    everything that is wrong.
     """
     refused = find_refused_fields(kind, raw, setup)
     try:
@@ -138,7 +141,7 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
     if invalid or refused:
         raise ValidationError(*invalid, *refused)
     # After parsing, an omitted upgrade strategy looks the same as an explicit strategy with the default values.
-    # Deployments treat the two differently, so record which of them the JSON has.
+    # Deployments treat the two differently, so record whether the JSON has an explicit strategy.
     return mark_explicit_strategy(spec, raw, old)
 
 
@@ -318,9 +321,9 @@ def _find_unworkable_values(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     if spec.secrets and not setup.secrets:
         yield Violation("/secrets", SECRETS_OFF)
 
-    # Some ways of using a secret do not work with Apache Mesos. When a cluster is moved to Apache Mesos, the affected
-    # apps are kept, but with 0 instances. Such a definition must stay acceptable, so that a failed deployment can roll
-    # back to it. So the secrets are refused only if the app has instances.
+    # Some ways of using a secret do not work with Apache Mesos. When a cluster is switched to Apache Mesos, the apps
+    # that use them are kept, but are scaled to 0 instances. Marathon must still accept such a definition, so that a
+    # failed deployment can roll back to it. So the secrets are refused only if the app has instances.
     if setup.secrets and setup.apache_mesos and spec.instances:
         yield from find_refused_secrets(spec)
 
@@ -337,7 +340,7 @@ def _find_unworkable_values(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
 
 
 def _check_accepted_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
-    """Yield a violation if `acceptedResourceRoles` rules out all the resources that Marathon is offered."""
+    """Yield a violation if `acceptedResourceRoles` excludes all the resources that Mesos offers to Marathon."""
     roles = spec.acceptedResourceRoles
     # Marathon is offered unreserved resources, and resources that are reserved for its role or for a parent role.
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
@@ -372,10 +375,10 @@ def _check_app_values(spec: App, setup: Setup) -> Iterator[Violation]:
 
 
 def _check_mesos_container(app: App) -> Iterator[Violation]:
-    """Yield the violations of an app whose container is missing or has the type MESOS, on mesosctl's own agent.
+    """Yield the violations of an app that has no container, or has a container of the type MESOS.
 
-    That agent has no containers of its own. It runs any image in the Docker engine, and an app without an image as a
-    process on the host.
+    These checks apply only to mesosctl's own agent, which does not implement Mesos containers with images. That agent
+    runs every image in the Docker engine, and runs an app without an image as a process on the host.
     """
     docker = app.container.docker if app.container else None
     if docker is None:
@@ -419,10 +422,10 @@ def _check_system_strings(spec: RunSpec) -> Iterator[Violation]:
 
 
 def _find_system_strings(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
-    """Yield each string in `value` that the agent passes to Linux, with its path and its field's name.
+    """Yield the path, the field name and the text of each string in `value` that the agent passes to Linux.
 
-    These are the strings anywhere inside the fields in `_SYSTEM_FIELDS`. `field` is the innermost of those fields that
-    encloses `value`, or None if no such field encloses it.
+    These are the strings anywhere inside a field that is listed in `_SYSTEM_FIELDS`. The argument `field` is the name
+    of the innermost such field around `value`, or None if there is no such field.
     """
     if isinstance(value, str) and field:
         yield path, field, value

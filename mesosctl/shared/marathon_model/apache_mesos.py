@@ -3,8 +3,9 @@
 Clusterd is a fork of Apache Mesos. The table `DIFFERENCES` is at the end of the module. Each entry has a function that
 finds the affected fields of a definition, and a text that says what happens.
 
-The table has four uses. Marathon refuses some definitions because of it, and `app apply` prints warnings from it. It
-also supplies the plan for moving a cluster to Apache Mesos, and docs/reference/apache-differences.md.
+Marathon uses the table to refuse some definitions, and `mesosctl app apply` uses it to print warnings. The table is
+also the source of docs/reference/apache-differences.md, and of the plan that is shown before a cluster is moved to
+Apache Mesos.
 
 A "command app" is an app that does not have a container of the type DOCKER. The texts for users call such an app just
 "a command". A `RunSpec` is the definition of an app or a pod.
@@ -38,14 +39,16 @@ class Effect(Enum):
     MORE_RIGHTS = auto()
     """The app runs, but with more rights or less isolation."""
     RISK = auto()
-    """The app may be harmed. That depends on its program or its image, so the definition does not tell."""
+    """The app may be harmed, depending on its program or its image. The definition alone does not show whether it will
+    be.
+    """
 
 
 class ClusterFeatures(NamedTuple):
     """The settings of a cluster that decide whether some of the differences apply.
 
-    The command that moves a cluster to Apache Mesos fills these in from the inventory. Marathon does not know the
-    inventory, so it uses the defaults, which assume the best case.
+    The command that moves a cluster to Apache Mesos takes these settings from the inventory, the YAML file that
+    describes the cluster. Marathon cannot read the inventory, so it uses the defaults, which assume the best case.
     """
 
     runs_docker: bool = True
@@ -122,10 +125,10 @@ def _find_secrets_of_own_executor(spec: RunSpec, site: ClusterFeatures) -> Itera
 
 
 def _find_secrets_of_command_app(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
-    """Find the secret variables of a command app.
+    """Find a command app that gets secrets as environment variables.
 
-    Apache's agent passes these secrets to the executor on its command line, where every user of the host can see them.
-    Pods are not affected, because they have a different executor.
+    Apache's agent puts these secrets on the executor's command line, where every user of the host can see them. Pods
+    are not affected, because they have a different executor.
     """
     is_command = isinstance(spec, App) and not _is_in_docker(spec)
     return ("/secrets",) if is_command and _find_secret_variables(spec) else ()
@@ -227,8 +230,8 @@ def _find_unprovisioned_image(spec: RunSpec, site: ClusterFeatures) -> Iterable[
 def _find_uses_of_dns_names(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
     """Find the labels that define virtual IPs (VIPs).
 
-    If the definition has no such labels but mentions one of the cluster's DNS names, return the whole definition's
-    path.
+    A definition without such labels may still mention one of the cluster's DNS names. In that case, the whole
+    definition is affected.
     """
     vips, _ = vip_labels(spec)
     if vips:
@@ -239,7 +242,7 @@ def _find_uses_of_dns_names(spec: RunSpec, site: ClusterFeatures) -> Iterable[st
 def _find_urls_without_ingress(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
     """Find an app whose `HAPROXY_` labels ask for routes, in a cluster that has no ingress proxy to serve them.
 
-    Invalid routes (`exposed.refused`) count too.
+    The app is also affected if all the routes that it asks for are invalid (`exposed.refused`).
     """
     if site.has_ingress or not isinstance(spec, App) or not has_labels(spec):
         return ()

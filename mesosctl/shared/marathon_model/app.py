@@ -261,9 +261,10 @@ class UpgradeStrategy(msgspec.Struct, frozen=True):
 
 
 class UnreachableStrategy(msgspec.Struct, frozen=True):
-    """After how many seconds an unreachable instance is replaced ("inactive"), and is removed ("expunged").
+    """How long Marathon waits before it replaces an unreachable instance, and before it removes that instance.
 
-    If both values are 0, the instance is replaced at once, but is removed only when its replacement is ready.
+    `inactiveAfterSeconds` is the time until the replacement, and `expungeAfterSeconds` the time until the removal. If
+    both are 0, the instance is replaced at once, but is removed only when its replacement is ready.
     """
 
     inactiveAfterSeconds: int = 0
@@ -278,7 +279,10 @@ class Residency(msgspec.Struct, frozen=True):
 
 
 class ResourceLimits(msgspec.Struct, frozen=True):
-    """The most CPU and memory that a task may use if its agent has resources to spare. This may exceed its request."""
+    """The most CPU and memory that a task may use if its agent has resources to spare.
+
+    These limits may be higher than the app's own `cpus` and `mem`.
+    """
 
     cpus: float | Literal["unlimited"] | None = None
     mem: float | Literal["unlimited"] | None = None
@@ -293,20 +297,24 @@ class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     lastScalingAt: str
     lastConfigChangeAt: str
     hashedName: bool = False
-    """Whether a long app id is shortened only with a hash in DNS names. The flag is not shown to clients.
+    """Whether the app was created by mesosctl 0.4 or later, which decides its DNS names. Not shown to clients.
 
-    An id can be too long for a DNS label. mesosctl before 0.4 truncated such an id, and later releases shorten it with
-    a hash. The flag is false for an app that was created before 0.4, and that app keeps its truncated name in addition
-    to the hashed name.
+    An app's id can be too long for a DNS label. mesosctl before 0.4 truncated such an id, and later releases shorten it
+    with a hash. If the flag is true, the app has only the hashed name. If it is false, the app also keeps its truncated
+    name.
     """
     neverRoot: bool = False
     """Whether agents must keep the tasks from running as root.
 
-    The flag is set on a Docker app when a restricted account, which may only deploy, gives the app a volume or a
-    `user`.
+    Some user accounts may deploy apps but are not administrators. The flag is set when such an account gives a Docker
+    app a volume or a `user`.
     """
     statesStrategy: bool = False
-    """Whether the definition explicitly asks for the default upgrade strategy. The flag is not shown to clients."""
+    """Whether the user wrote an `upgradeStrategy` that equals the default. Not shown to clients.
+
+    Once defaults are filled in, only this flag tells such a strategy from an omitted strategy. Marathon keeps strictly
+    to a written strategy. With an omitted strategy, it may stop an old instance to make room for the replacement.
+    """
 
 
 class App(msgspec.Struct, frozen=True):

@@ -97,7 +97,7 @@ class ContainerForm(msgspec.Struct, frozen=True):
 
 
 class DiscoveryPort(msgspec.Struct, frozen=True):
-    """A port of `ipAddress`."""
+    """One port in `ipAddress.discovery`, which is Marathon 1.4's notation for the ports of a container."""
 
     name: str
     number: int = 0
@@ -106,7 +106,7 @@ class DiscoveryPort(msgspec.Struct, frozen=True):
 
 
 class Discovery(msgspec.Struct, frozen=True):
-    """The ports of `ipAddress`."""
+    """The field `ipAddress.discovery`, which lists a container's ports in Marathon 1.4's notation."""
 
     ports: tuple[DiscoveryPort, ...] = ()
 
@@ -179,8 +179,8 @@ def parse_app(
     Relative ids are resolved against the group `base`. `network_name` is the default for container networks without a
     name.
 
-    `present` has the existing apps by id. If the new app replaces an existing app, it inherits `version`, `versionInfo`
-    and the names of the persistent volumes.
+    `present` has the existing apps by id. If the new app replaces an existing app, the new app inherits `version`,
+    `versionInfo` and the names of the persistent volumes.
 
     Raise InvalidJson if the JSON cannot be read, or ValidationError if older and newer notations contradict each other.
     """
@@ -211,12 +211,12 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
 
 
 def _reset_to_defaults(old: App) -> App:
-    """Return a blank app to which the replacement for `old` can be applied.
+    """Return a blank app, as the starting point for a definition that replaces `old` completely.
 
     The result has the id, `version` and `versionInfo` of `old`, and defaults in the other fields.
 
-    `maxLaunchDelaySeconds` is kept too. Its default was 300 in earlier releases, so an old app may be stored with that
-    value. Resetting the field to today's default would count as a change, and would restart the app.
+    `maxLaunchDelaySeconds` is kept too. Its default was 300 in earlier releases of mesosctl, so an old app may be
+    stored with that value. Resetting the field to today's default would count as a change, and would restart the app.
     """
     # `statesStrategy` records that the old JSON explicitly asked for the default upgrade strategy. That says nothing
     # about the new JSON, so clear the flag.
@@ -251,8 +251,8 @@ def _apply_form(base_app: App, form: AppForm, network_name: str | None, *, old: 
         fields["portDefinitions"] = ports
 
     app = _with_defaults(msgspec.structs.replace(base_app, **fields), form, network_name)
-    # If an app has the label for single-instance apps, its `unreachableStrategy` defaults to "disabled", or to the
-    # strategy of the stored app.
+    # An app with the label MARATHON_SINGLE_INSTANCE_APP must not run twice, so it has a different default for
+    # `unreachableStrategy`. A new app gets "disabled", and a stored app keeps its strategy.
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 
