@@ -86,10 +86,10 @@ _BEST_CASE_FEATURES = ClusterFeatures()
 _WHOLE_DEFINITION = ("/",)
 
 
-def find_differences(spec: RunSpec, site: ClusterFeatures = _BEST_CASE_FEATURES) -> Iterator[tuple[str, Difference]]:
+def find_differences(spec: RunSpec, cluster: ClusterFeatures = _BEST_CASE_FEATURES) -> Iterator[tuple[str, Difference]]:
     """Yield each difference that applies to a definition, as a pair of the affected field's path and the difference."""
     for difference in DIFFERENCES:
-        for field in difference.fields(spec, site):
+        for field in difference.fields(spec, cluster):
             yield field, difference
 
 
@@ -106,7 +106,7 @@ def find_refused_secrets(spec: RunSpec) -> Iterator[Violation]:
 # functions are about secrets.
 
 
-def _find_secret_files(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_secret_files(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     return (use.path for use in secret_uses(spec) if not use.is_variable)
 
 
@@ -114,17 +114,17 @@ def _find_secret_variables(spec: RunSpec) -> list[str]:
     return [use.path for use in secret_uses(spec) if use.is_variable]
 
 
-def _find_secrets_in_docker(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_secrets_in_docker(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     return _find_secret_variables(spec) if _is_in_docker(spec) else ()
 
 
-def _find_secrets_of_own_executor(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_secrets_of_own_executor(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     # `//cmd` is Marathon's name for the default executor.
     has_own_executor = isinstance(spec, App) and spec.executor not in ("", "//cmd")
     return _find_secret_variables(spec) if has_own_executor and not _is_in_docker(spec) else ()
 
 
-def _find_secrets_of_command_app(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_secrets_of_command_app(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find a command app that gets secrets as environment variables.
 
     Apache's agent puts these secrets on the executor's command line, where every user of the host can see them. Pods
@@ -137,14 +137,14 @@ def _find_secrets_of_command_app(spec: RunSpec, site: ClusterFeatures) -> Iterab
 # Users.
 
 
-def _find_numeric_users(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_numeric_users(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     users = {"/user": spec.user}
     if not isinstance(spec, App):
         users |= {f"/containers({index})/user": container.user for index, container in enumerate(spec.containers)}
     return (field for field, user in users.items() if user and user.partition(":")[0].isdecimal())
 
 
-def _find_user_ignored_by_docker(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_user_ignored_by_docker(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find a Docker app that should not run as root, but does not set Docker's parameter `user`.
 
     The app's own field `user` is not enough. Apache's Docker containerizer makes that user the owner of the sandbox,
@@ -157,7 +157,7 @@ def _find_user_ignored_by_docker(spec: RunSpec, site: ClusterFeatures) -> Iterab
     return ("/user",) if avoids_root else ()
 
 
-def _find_volume_owned_by_root(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_volume_owned_by_root(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find a Docker app that has persistent volumes (it is `resident`), but no `user`."""
     return ("/container/volumes",) if _is_in_docker(spec) and spec.resident and not spec.user else ()
 
@@ -176,7 +176,7 @@ An `exec` with only a redirection does not count, because that does not replace 
 """
 
 
-def _find_shell_lines_that_swallow_signals(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_shell_lines_that_swallow_signals(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find the shell lines, in any app or pod, that do not pass SIGTERM on to the program that they start."""
     if isinstance(spec, App):
         commands = {"/cmd": spec.cmd}
@@ -196,38 +196,38 @@ def _is_in_docker(spec: RunSpec) -> bool:
     return isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
 
 
-def _find_docker_app(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_docker_app(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     return _WHOLE_DEFINITION if _is_in_docker(spec) else ()
 
 
-def _find_outside_docker(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_outside_docker(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find a command app or a pod."""
     return () if _is_in_docker(spec) else _WHOLE_DEFINITION
 
 
-def _find_outside_docker_without_user(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
-    return _find_outside_docker(spec, site) if spec.user is None else ()
+def _find_outside_docker_without_user(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
+    return _find_outside_docker(spec, cluster) if spec.user is None else ()
 
 
-def _find_outside_docker_without_memory_limit(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
-    return () if site.limits_memory else _find_outside_docker(spec, site)
+def _find_outside_docker_without_memory_limit(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
+    return () if cluster.limits_memory else _find_outside_docker(spec, cluster)
 
 
-def _find_outside_docker_behind_proxy(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
-    return _find_outside_docker(spec, site) if site.has_proxy else ()
+def _find_outside_docker_behind_proxy(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
+    return _find_outside_docker(spec, cluster) if cluster.has_proxy else ()
 
 
-def _find_docker_app_without_docker(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
-    return () if site.runs_docker else _find_docker_app(spec, site)
+def _find_docker_app_without_docker(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
+    return () if cluster.runs_docker else _find_docker_app(spec, cluster)
 
 
-def _find_unprovisioned_image(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_unprovisioned_image(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find an app that has an image in a container of the type MESOS, although the agents cannot run such images."""
     has_image = isinstance(spec, App) and spec.container is not None and spec.container.docker is not None
-    return ("/container/type",) if has_image and not _is_in_docker(spec) and not site.provisions_images else ()
+    return ("/container/type",) if has_image and not _is_in_docker(spec) and not cluster.provisions_images else ()
 
 
-def _find_uses_of_dns_names(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_uses_of_dns_names(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find the labels that define virtual IPs (VIPs).
 
     A definition without such labels may still mention one of the cluster's DNS names. In that case, the whole
@@ -239,12 +239,12 @@ def _find_uses_of_dns_names(spec: RunSpec, site: ClusterFeatures) -> Iterable[st
     return _WHOLE_DEFINITION if uses_names(spec) else ()
 
 
-def _find_urls_without_ingress(spec: RunSpec, site: ClusterFeatures) -> Iterable[str]:
+def _find_urls_without_ingress(spec: RunSpec, cluster: ClusterFeatures) -> Iterable[str]:
     """Find an app whose `HAPROXY_` labels ask for routes, in a cluster that has no ingress proxy to serve them.
 
     The app is also affected if all the routes that it asks for are invalid (`exposed.refused`).
     """
-    if site.has_ingress or not isinstance(spec, App) or not has_labels(spec):
+    if cluster.has_ingress or not isinstance(spec, App) or not has_labels(spec):
         return ()
     exposed = compute_exposure(spec)
     return ("/labels",) if exposed.routes or exposed.refused else ()
