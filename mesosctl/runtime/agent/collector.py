@@ -10,20 +10,21 @@ The "headroom" is the fraction of each disk that should stay free. A disk's `Pre
     SHORT      less than the headroom is free
     FULL       writes fail, or are about to
 
-In one "round", the collector goes through the kinds of garbage, beginning with the cheapest to lose. It deletes an item
-only while the item's disk is under enough pressure. The "trash" is the data of destroyed persistent volumes.
+In one "round", the collector goes through the kinds of garbage. It begins with the "cheap" kinds, which users would
+miss least. It deletes an item only while the item's disk is under enough pressure:
 
-    garbage                                                    is deleted at this pressure or higher
-    cached files, finished containers, unused images           FILLING
-    old sandboxes                                              SHORT
-    recent sandboxes, Docker's anonymous volumes, the trash    SHORT, and only if that helps
-    trash that is less than a day old                          FULL, and only if that helps
+    garbage                                                         is deleted at this pressure or higher
+    cached files, finished containers, unused images                FILLING
+    old sandboxes                                                   SHORT
+    recent sandboxes, Docker's anonymous volumes, the trash         SHORT
+    trash that is less than a day old                               FULL
 
-The last two rows are "valuable": users would miss them. If other programs have filled a disk, even deleting all
-valuable items may not lower its pressure. In that case the items are kept. They are also kept while the collector waits
-for Docker or a framework to say whether something cheaper can be deleted.
+The "trash" is the data of destroyed persistent volumes. The items in the last two rows are "valuable", and are kept in
+two further cases. The first case is that deleting all of them would not lower the pressure, because other programs have
+filled the disk. The second case is that Docker or a framework has yet to say whether something cheaper can be deleted.
 
-In the code, a "place" is any directory on the disk in question, and a "device" is the disk's number (`st_dev`).
+In the code, a disk is given either by a "place", which is any directory on the disk, or by its "device" number
+(`st_dev`).
 """
 
 from __future__ import annotations
@@ -48,8 +49,8 @@ _CHEAP_KINDS = (Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
 _VALUABLE_KINDS = (Kind.RECENT_SANDBOX, Kind.CONTAINER_WITH_DATA, Kind.TRASH, Kind.WAITING_DATA)
 """The valuable kinds, cheapest first. `Kind` is an ordered enum, so a more valuable kind compares as greater.
 
-`CONTAINER_WITH_DATA` is a finished Docker container with data in anonymous volumes. `WAITING_DATA` is the most valuable
-part of the trash: an operator is restoring it, and it waits for its app to get a new volume.
+`CONTAINER_WITH_DATA` is a finished Docker container with data in anonymous volumes. `WAITING_DATA` is data in the trash
+that an operator has asked to restore. That data stays in the trash until its app gets a new volume.
 """
 
 _POLL_SECONDS = 1.0
@@ -60,8 +61,8 @@ _GROWTH_FOR_EARLY_ROUND = 0.01
 _ANSWER_TIMEOUT_SECONDS = 60.0
 """How long a full disk keeps its valuable data while the collector waits to learn if something cheaper can be deleted.
 
-For example, only the frameworks know which images they need. An agent that has just started cannot ask them until it
-has registered.
+For example, only the frameworks know which images they need. An agent that has just started cannot ask the frameworks
+until it has registered with the master.
 """
 _NEGLIGIBLE_FRACTION = 0.005
 """Recent sandboxes are kept if together they take up less than this fraction of a disk."""
@@ -85,8 +86,9 @@ class _Round:
     """The disks with an item that may or may not be garbage, because its owner is still waiting for an answer."""
 
     def find_disks_under_pressure(self, places: Iterable[Path], min_pressure: Pressure) -> dict[int, DiskSpace]:
-        """Return, by device, the disks of these places that belong to this round and are under at least
-        `min_pressure`.
+        """Return the disks of these places that are under at least `min_pressure`, by device.
+
+        If this round is limited to one disk, the other disks are left out.
         """
         return {
             device: space
@@ -104,7 +106,7 @@ class Collector:
     def __init__(self, headroom: float, monotonic: Callable[[], float]) -> None:
         """`headroom` is the fraction of each disk to keep free.
 
-        If it is 0, regular rounds delete no anonymous volumes and no trash, even on a full disk.
+        If `headroom` is 0, `collect` never deletes anonymous volumes or the trash, even on a full disk.
         """
         self._owners: list[Owner] = []
         self._headroom = headroom
@@ -113,7 +115,8 @@ class Collector:
         self._sizes: dict[tuple[Kind, str], Amount] = {}
         """The sizes of the valuable items, by kind and name.
 
-        They are cached because the items no longer change, and may be candidates in every round for months.
+        The sizes are cached, because the items no longer change, and the same item may be considered in every round for
+        months.
         """
         self._undecided_since: dict[int, float] = {}
         """For each device, when the collector began to wait for an answer about cheaper garbage."""
@@ -124,8 +127,8 @@ class Collector:
     async def run(self, interval: float, reserve: Reserve) -> None:
         """Poll the disks forever, and run a round when a disk comes under pressure.
 
-        While the pressure lasts, the round is repeated every `interval` seconds. Before each poll, this also refills
-        `reserve`, the disk space that the agent holds back for its own files.
+        While the pressure lasts, the round is repeated every `interval` seconds. Before each poll, this method also
+        refills `reserve`, the disk space that the agent holds back for its own files.
         """
         last_round_at = -math.inf
         disks_after_last_round: dict[int, DiskSpace] = {}
@@ -143,12 +146,13 @@ class Collector:
                     await self.collect()
                 last_round_at, disks_after_last_round = self._monotonic(), await self._measure_watched_disks()
             elif all(space.pressure(self._headroom) < Pressure.SHORT for space in disks.values()):
-                # No disk is short of space. The next shortage begins a new wait for answers about cheaper garbage.
+                # No disk is short of space. Reset the timers of `_awaits_answer`, so that the next shortage gets the
+                # full time to wait for answers.
                 self._undecided_since.clear()
 
     async def collect(self) -> None:
         """Run one regular round on all disks."""
-        # The first choice allows all kinds. The second spares anonymous volumes and the trash.
+        # With a headroom, every kind may be deleted. With a headroom of 0, anonymous volumes and the trash are spared.
         most_valuable_kind = Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX
         await self._run_round(_Round(self._headroom, most_valuable_kind))
 
@@ -157,7 +161,8 @@ class Collector:
 
         The trash is not deleted. Returns whether anything was deleted.
         """
-        for device, space in _measure_file_systems([place]).items():  # at most one
+        # The loop runs once, or not at all if `place` does not exist.
+        for device, space in _measure_file_systems([place]).items():
             headroom = space.free_fraction + _ROOM_FOR_A_RETRY
             return await self._run_round(_Round(headroom, most_valuable_kind=Kind.CONTAINER_WITH_DATA, device=device))
         return False
@@ -165,8 +170,8 @@ class Collector:
     async def relieve_full_disk(self, place: Path) -> None:
         """Make room for a starting agent if the disk that holds `place` is full.
 
-        Anonymous volumes and the trash are not deleted. Unused images would have to be deleted first, but an agent that
-        is still starting cannot ask the frameworks which images are unused.
+        Anonymous volumes and the trash are not deleted. They may be deleted only after the unused images, and an agent
+        that is still starting cannot ask the frameworks which images are unused.
         """
         for device in _measure_file_systems([place]):
             await self._run_round(_Round(headroom=0.0, most_valuable_kind=Kind.RECENT_SANDBOX, device=device))
@@ -197,8 +202,9 @@ class Collector:
     def _is_due(self, space: DiskSpace, after_last_round: DiskSpace | None, waited: float, interval: float) -> bool:
         """Check whether a disk needs a new round, `waited` seconds after the last round.
 
-        A round is expensive, because it lists all sandboxes and asks the frameworks. So it is repeated early only if
-        the disk has become fuller.
+        A round is expensive, because it lists all sandboxes and asks the frameworks about images. So a round is
+        repeated before `interval` has passed only if the disk is full, or has become fuller than it was
+        `after_last_round`.
         """
         pressure = space.pressure(self._headroom)
         if pressure is Pressure.NONE:
@@ -231,10 +237,11 @@ class Collector:
                     await self._remove(round, garbage)
 
     async def _free_valuable(self, round: _Round) -> None:
-        """Delete valuable data, the cheapest first, but only from disks where that helps.
+        """Delete valuable data, the cheapest first, but only from disks where deleting helps.
 
-        An item is deleted under two conditions. Deleting all remaining candidates would lower the pressure on the
-        item's disk. And the collector is not waiting to learn whether something cheaper on that disk can be deleted.
+        An item is deleted only if two conditions hold. First, deleting all remaining candidates must be enough to lower
+        the pressure on the item's disk. Second, the collector must not be waiting to learn whether something cheaper on
+        that disk can be deleted.
         """
         kinds = [kind for kind in _VALUABLE_KINDS if kind <= round.most_valuable_kind]
         candidates = await self._list_garbage(round, kinds, Pressure.SHORT)
@@ -274,8 +281,8 @@ class Collector:
     def _spare_negligible_sandboxes(self, round: _Round, candidates: list[Garbage]) -> list[Garbage]:
         """Return the candidates, but without the recent sandboxes if deleting all of them would free next to nothing.
 
-        Otherwise a disk that runs short after every deployment would never keep the logs of a failed deployment. On a
-        full disk, the sandboxes always remain candidates.
+        Recent sandboxes hold the logs that explain a failed deployment. If a disk runs short after every deployment,
+        those logs would otherwise always be deleted. On a full disk, the sandboxes always remain candidates.
         """
         sandboxes = [garbage for garbage in candidates if garbage.kind is Kind.RECENT_SANDBOX]
         totals: dict[int, Amount] = {}
@@ -307,8 +314,8 @@ class Collector:
     async def _list_garbage(self, round: _Round, kinds: Iterable[Kind], min_pressure: Pressure) -> list[Garbage]:
         """Return the garbage of these kinds that can be deleted from disks under at least `min_pressure`.
 
-        Owners that have no such disk are not asked. If an owner cannot say yet whether an item is needed, the item is
-        left out, and its disks are added to `round.undecided_devices`.
+        An owner is asked only if it keeps files on such a disk. If an owner cannot say yet whether an item is needed,
+        the item is left out, and the item's disks are added to `round.undecided_devices`.
         """
         listed: list[Garbage] = []
         for kind in kinds:
@@ -342,8 +349,9 @@ class Collector:
             round.removed += 1
 
     def _measure_sizes(self, candidates: Iterable[Garbage]) -> dict[tuple[Kind, str], Amount]:
-        """Return the size of each candidate, from the cache if possible. A candidate that cannot be measured is left
-        out.
+        """Return the size of each candidate, from the cache if possible.
+
+        A candidate that cannot be measured is left out.
         """
         sizes = {}
         for garbage in candidates:

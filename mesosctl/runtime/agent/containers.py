@@ -86,7 +86,7 @@ _KILLED = 9
 
 
 class Containers:
-    """The real `AgentEffects`. It also owns the `Agent` that it serves, and the connection to the master."""
+    """Implements `AgentEffects`. This object also owns the `Agent` and the connection to the master."""
 
     def __init__(
         self,
@@ -140,6 +140,7 @@ class Containers:
         engine_watch = self._docker.watch if self._docker else None
         self.withholding = Withholding(self.agent, self.master, volumes, address.ip, engine_watch)
 
+        # Limits the number of downloads that one app may run at a time.
         self._fetch_slots = Shares(FETCHES)
         # A nested container inherits the "surroundings" of its executor: the directory, the user and the environment.
         surroundings = partial(surroundings_of, self.agent, address.ip)
@@ -188,8 +189,8 @@ class Containers:
         self._secrets.remove_others({executor.container_id for executor in adopted})
         start_one_off(self._recover(adopted))
 
-        # Up to mesosctl 0.6.0, agents set `memory.low` on the cgroups of tasks, which proved harmful. Clear that
-        # setting.
+        # Up to mesosctl 0.6.0, agents set `memory.low` on the cgroups of tasks, which proved harmful. Those tasks may
+        # still be running, so clear the setting.
         flags = self._flags
         start_one_off(
             asyncio.to_thread(unprotect_own_groups, flags.cgroups_hierarchy, flags.cgroups_root, flags.work_dir)
@@ -221,7 +222,7 @@ class Containers:
         return list(dict.fromkeys((*self.agent.registry.list_sandboxes(), *nested)))
 
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
-        """Let each containerizer take over its share of the executors that survived a restart of the agent."""
+        """Give each executor that survived a restart of the agent to the containerizer that is responsible for it."""
         for containerizer in self._containerizers.values():
             own = [executor for executor in adopted if self._find_containerizer(executor) is containerizer]
             with skip_on_failure(log, "take over all containers of the previous agent"):
@@ -249,7 +250,7 @@ class Containers:
         if launching := self._launching.get(executor.container_id):
             launching.cancel()
         self.nested.destroy_within(executor.container_id)
-        # A container that the fork server does not know may be an adopted one.
+        # The fork server knows only the containers that it has started. Any other container may have been adopted.
         if not self._fork_server.destroy(executor.container_id):
             self._adopted.destroy(executor.container_id)
         if containerizer := self._find_containerizer(executor):
@@ -303,9 +304,7 @@ class Containers:
         return metrics
 
     def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
-        """If the executor's container has exceeded a resource limit, return the reason and message for its tasks'
-        status.
-        """
+        """Return the reason and message for a task status if the executor's container has exceeded a limit, or None."""
         containerizer = self._find_containerizer(executor)
         return containerizer.find_exceeded_limit(executor.container_id) if containerizer else None
 
@@ -372,8 +371,8 @@ class Containers:
 
         has_volumes = any(map(is_volume, executor.resources()))
         if has_volumes:
-            # Before mesosctl 0.3, some data that belonged in volumes was left in sandboxes. Copy any such data into the
-            # volumes.
+            # Before mesosctl 0.3, some data that belonged in persistent volumes was left in sandboxes. Copy any such
+            # data into the volumes now, before a task uses them.
             await asyncio.to_thread(
                 stranded_data.deliver_rescued_data, self._flags.work_dir, list(executor.resources())
             )
@@ -423,8 +422,8 @@ class Containers:
     def _link_volumes(self, executor: ExecutorRecord) -> None:
         """Link an executor's persistent volumes into its sandbox.
 
-        With the flag `close_volumes`, first remove other users' permissions on the volumes. A Docker container mounts
-        its volumes and gets no links, because the links would be broken inside the container.
+        With the flag `close_volumes`, first remove other users' permissions on the volumes. A Docker container gets no
+        links, because they would be broken inside the container. Docker mounts the volumes instead.
         """
         if self._flags.close_volumes:
             for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
@@ -442,7 +441,10 @@ class Containers:
         self.agent.container_launched(container_id, pid)
 
     def _on_limit_exceeded(self, container_id: str, ending: Ending) -> None:
-        """Destroy a container that has exceeded a resource limit. `ending` is kept for the last status of its tasks."""
+        """Destroy a container that has exceeded a resource limit.
+
+        `ending` holds the reason and the message for the final status of the container's tasks.
+        """
         if owners := self.agent.registry.find_container(container_id):
             log.info("Destroying container %s: %s", container_id, ending.message)
             _, executor = owners
@@ -466,8 +468,9 @@ class Containers:
         self.agent.container_exited(container_id, status)
 
     async def _clean_up(self, executor: ExecutorRecord) -> None:
-        """Remove what is left of a container. Errors are only logged, because the container's exit must still be
-        reported.
+        """Remove what is left of a container.
+
+        Errors are only logged, because the container's exit must still be reported.
         """
         if self.docker_sessions:
             self.docker_sessions.forget_within(executor.container_id)
@@ -481,9 +484,9 @@ class Containers:
 def _create_sandbox(executor: ExecutorRecord) -> None:
     """Create an executor's sandbox with the right owner and permissions. Raises OSError and LookupError."""
     command = executor.info.command
-    # The sandbox of a Docker container is "shielded": the host's users cannot reach it, because root in the container
-    # could leave a setuid program there. A sandbox cannot be shielded if an unprivileged user downloads files into it,
-    # since that user must be able to follow the whole path.
+    # The sandbox of a Docker container is "shielded", which means that the host's users cannot reach it. The reason is
+    # that root in the container could leave a setuid program in the sandbox. A sandbox cannot be shielded if an
+    # unprivileged user downloads files into it, since that user needs access to the whole path.
     fetches_as_user = bool(command and command.uris) and executor.user not in (None, "root")
     create_sandbox(
         executor.directory, executor.user, shielded=runs_in_docker(executor.info.container) and not fetches_as_user
@@ -491,5 +494,6 @@ def _create_sandbox(executor: ExecutorRecord) -> None:
 
     users = {user for task in executor.tasks() if (user := executor.user_of(task))} - {"root"}
     if executor.is_built_in and executor.user == "root" and len(users) == 1:
-        # The tasks' user must pass through the executor's sandbox to reach the sandboxes and volumes of a pod.
+        # The tasks of a pod have their sandboxes and volumes inside the executor's sandbox. So the tasks' user needs
+        # access to the executor's sandbox.
         grant_group_access(executor.directory, *users)

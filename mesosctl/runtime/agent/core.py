@@ -7,8 +7,9 @@ The behaviour follows Apache Mesos (src/slave/slave.cpp). A message that comes t
 comes too late is dropped. Every accepted task eventually gets a terminal status. If the agent ends a task itself, an
 `Ending` holds the reason and the message for that status.
 
-Tasks and reservations may hold more resources than the machine has, for example after it has lost memory. The agent
-then "claims" the larger amount when it registers with the master (see `capacity.py`).
+The "claimed" resources are the total that the agent reports when it registers with the master. They normally equal the
+real resources of the machine. But tasks and reservations may hold more than the machine has, for example after memory
+was removed. The agent then claims the larger amount (see `capacity.py`).
 """
 
 from __future__ import annotations
@@ -91,7 +92,7 @@ class Settings(msgspec.Struct, frozen=True):
     max_completed_executors: int = 150
     switch_user: bool = True
     is_host_user: Callable[[str], bool] = lambda user: True
-    """Returns whether the host has a Unix account of this name, or creates it on demand."""
+    """Returns whether the host has a Unix account of this name, or will create such an account when it is needed."""
     acls: Acls | None = None
     """Who may run tasks as which users. None allows everything."""
 
@@ -114,7 +115,7 @@ class Agent:
         self.master: MasterInfo | None = None
         """Set while the agent is registered."""
         self._history_sent_to: str | None = None
-        """The id of the last master that was sent this agent's finished tasks."""
+        """The id of the last master to which this agent has sent the history of its finished tasks."""
 
         self._checkpoint = CheckpointWriter(store or NoStore())
         self.registry = TaskRegistry(
@@ -124,12 +125,11 @@ class Agent:
         self.checkpointed: tuple[Resource, ...] = ()
         """The dynamic reservations and persistent volumes, as the master has last sent them."""
         self.set_aside: list[UnusableVolume] = []
-        """The persistent volumes that cannot be used now. A volume stays listed until it works again or is
-        destroyed.
-        """
+        """The persistent volumes that cannot be used now. Each stays listed until it works again or is destroyed."""
         self._stored_resources: tuple[Resource, ...] = ()
-        """The part of `checkpointed` that is really stored on disk. New volumes that could not be created are left
-        out.
+        """The part of `checkpointed` that is really stored on disk.
+
+        New volumes that could not be created are left out.
         """
 
         self.starts = 0
@@ -241,8 +241,8 @@ class Agent:
     def _change_resources(self, resources: tuple[Resource, ...]) -> None:
         """Replace the reservations and persistent volumes by the `resources` that the master has sent. Raises OSError.
 
-        New volumes are created, and destroyed volumes are moved to the trash. A new volume is stored in the checkpoint
-        only if it could be created.
+        New volumes are created. The data of destroyed volumes is moved to the trash, where it is kept for a while. A
+        new volume is stored in the checkpoint only if it could be created.
         """
         before = self._stored_resources
         self._effects.record_destroyed_volumes(before, resources)  # only notes on disk which volumes were destroyed
@@ -258,15 +258,16 @@ class Agent:
         self.set_aside = unusable
         self._effects.finish_volume_changes(before, stored)  # moves the destroyed volumes to the trash
 
-        # Check that the agent claims enough for all reservations and volumes. `strip_claims` is unrelated to that
-        # claim: it turns reservations and volumes back into the plain resources that they occupy.
+        # Check that the claimed resources cover all reservations and volumes. Despite its name, `strip_claims` has
+        # nothing to do with the claimed resources. It converts reservations and volumes to the plain resources that
+        # they occupy.
         claimed = Resources.from_messages(self.info.resources)
         if not claimed.contains(strip_claims(Resources.from_messages(resources))):
             # The master made a reservation just before this agent was restarted with fewer resources.
             self._update_claimed_resources()
 
     def release_claims(self) -> bool:
-        """Lower the claimed resources towards the real ones, as far as tasks and reservations now allow.
+        """Lower the claimed resources towards the real resources, as far as tasks and reservations now allow.
 
         Returns whether `info` has changed, in which case the agent must register again.
         """
@@ -277,7 +278,7 @@ class Agent:
         return Resources.from_messages(self.info.resources) != claimed
 
     def _update_claimed_resources(self) -> None:
-        """Set the resources in `info` to the real ones, enlarged to cover what tasks and reservations hold."""
+        """Set the claimed resources in `info`: the real resources, or more if tasks and reservations hold more."""
         held = capacity.sum_held_resources(self.checkpointed, (executor for _, executor in self.registry.executors()))
         claimed = enlarge_to_cover(self.real_resources, held)
         if claimed != Resources.from_messages(self.info.resources):
@@ -338,7 +339,8 @@ class Agent:
         if rejection:
             for task in tasks:
                 self.registry.report_rejected(framework, task, executor_info, *rejection)
-            # If the master has counted the resources of an executor that will never start, let it release them.
+            # The master may have counted the resources of an executor that will now never start. Report the executor as
+            # exited, so that the master releases those resources.
             master_counts_executor = info is not None and message.launches_executor
             if master_counts_executor and (executor is None or executor.state is ExecutorState.TERMINATED):
                 self._effects.send_to_master(
@@ -393,9 +395,7 @@ class Agent:
         self._effects.launch(framework.info, executor)
 
     def _deliver_queued_tasks(self, executor: ExecutorRecord) -> None:
-        """Send the queued tasks to a subscribed executor, after raising its container's limits to make room for
-        them.
-        """
+        """Send the queued tasks to a subscribed executor. The container's limits are raised for these tasks first."""
         self._effects.update_limits(executor)
         for tasks, is_group in executor.dequeue():
             event = (
@@ -453,8 +453,8 @@ class Agent:
         framework = self.registry.frameworks.get(framework_id.value)
         self.registry.updates.drop_framework(framework_id)
         if framework is None or framework.terminating:
-            # The framework may be in the history already. Mark it there too, so that a new master is told of its
-            # shutdown.
+            # The framework may have been retired to the history already. Mark it as terminating there too, so that a
+            # new master learns of the shutdown.
             if framework := self.registry.completed_frameworks.get(framework_id.value):
                 framework.terminating = True
             return
@@ -485,8 +485,8 @@ class Agent:
         """Accept an executor that subscribes, for the first time or again, and send it its queued tasks.
 
         The executor may have been disconnected for a while. So the agent handles the status updates that the executor
-        could not deliver, and ends the tasks that never reached the executor. An executor that is already meant to stop
-        is told to shut down instead.
+        could not deliver, and ends the tasks that never reached the executor. If the executor or its framework is being
+        shut down, the executor only gets a shutdown event.
         """
         if framework.terminating or executor.state in (ExecutorState.TERMINATING, ExecutorState.TERMINATED):
             self._effects.send_to_executor(executor.container_id, events.make_shutdown_event())
@@ -516,8 +516,10 @@ class Agent:
         self.host_shutdown.on_executor_subscribed(executor)
 
     def handle_status_update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
-        """Record a validated status update from an executor, and acknowledge it. An ignored update is acknowledged
-        too.
+        """Record a validated status update from an executor, and acknowledge it.
+
+        An update is acknowledged even if it is ignored, because its task is unknown or its framework is being shut
+        down.
         """
         task = executor.find(status.task_id.value)
         if task is None or framework.terminating:
@@ -639,7 +641,7 @@ class Agent:
     def _wait_for_certificate(self, executor: ExecutorRecord) -> None:
         """Keep an executor alive, although it cannot subscribe because this agent's certificate is out of date.
 
-        The executor is right not to trust the agent, and will reconnect once the agent has a valid certificate.
+        The executor refuses the certificate, but will reconnect once the agent has a valid certificate.
         """
         if executor.container_id in self.missing:
             log.warning("Executor %s keeps running without this agent, whose certificate is out of date", executor.id)

@@ -23,7 +23,8 @@ def reaches_host_as_root(executor: ExecutorRecord) -> bool:
 
     - The container is privileged, or has a Docker option that is not known to be harmless.
     - The container mounts a path outside its sandbox.
-    - The container shares a mount or something else with the host, and the command is or can become root inside it.
+    - The command is root inside the container or can become root, and the container shares something with the host. The
+      shared thing may be a mount, the host's network, a persistent volume, or a file that the agent has fetched.
     """
     container = executor.info.container
     assert container is not None
@@ -64,7 +65,7 @@ def _is_within_sandbox(mount: Volume) -> bool:
 def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, parameter_users: list[str]) -> bool:
     """Check whether the container is certain to run as a user other than root.
 
-    `parameter_users` are the users in Docker's option `user`, which overrides the user of the task.
+    `parameter_users` are the values of Docker's option `user`. That option overrides the user of the task.
     """
     if parameter_users:
         return all(map(_is_nonzero_uid, parameter_users))

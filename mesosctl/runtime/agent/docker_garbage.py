@@ -57,7 +57,7 @@ class DockerGarbage:
         live: Callable[[], Mapping[str, str]],
         monotonic: Callable[[], float],
     ) -> None:
-        """`live` is a function that returns the containers which the agent still uses. It maps their ids to images."""
+        """`live` is a function that returns the containers that the agent still uses, as a map from id to image."""
         self._get_live_containers = live
         self._engine = engine
         self._images = images
@@ -70,8 +70,9 @@ class DockerGarbage:
         self._directories_cached_until = -math.inf
 
     async def list_places(self) -> tuple[Path, ...]:
-        """Return the engine's data directories. The result is cached. Until the engine answers, it is Docker's
-        default.
+        """Return the engine's data directories, so that the collector can watch their disks.
+
+        The result is cached. Docker's default directory is returned until the engine has answered for the first time.
         """
         if self._monotonic() >= self._directories_cached_until:
             self._directories_cached_until = self._monotonic() + _RETRY_SECONDS
@@ -98,7 +99,7 @@ class DockerGarbage:
             return [Garbage(kind, "unknown", (self._root, self.image_store), remove=None)]
 
     async def _list_unused_images(self) -> list[Garbage]:
-        # An image is undecided while a framework has not answered whether it needs the image.
+        # An image is undecided if a framework has not answered yet whether it needs the image.
         unneeded, undecided = await self._images.find_dispensable()
         return [
             *(Garbage(Kind.IMAGE, id, (self.image_store,), partial(self._remove_image, id)) for id in unneeded),
@@ -160,7 +161,7 @@ async def _engine_timeout(seconds: float) -> AsyncIterator[None]:
 def _find_engine_directories(info: EngineInfo) -> tuple[Path, Path]:
     """Return the engine's root directory, and the directory in which its images are stored.
 
-    The two differ if the host's containerd stores the images, as in new installations of Docker 29.
+    The two directories differ if the host's containerd stores the images, as in new installations of Docker 29.
     """
     root = Path(info.docker_root_dir or _DEFAULT_ROOT)
     uses_containerd = any("io.containerd.snapshotter" in value for row in info.driver_status for value in row)

@@ -19,9 +19,9 @@ from mesosctl.runtime.protocol.resources import Resource
 class AgentEffects(Protocol):
     """The actions of an agent. `Containers` implements them.
 
-    `launch`, `destroy` and `adopt` only start their work. The outcome is reported later by a call to a method of
-    `Agent`. In the methods for volumes, `before` and `now` are the agent's reservations and persistent volumes before
-    and after a change.
+    `launch`, `destroy` and `adopt` only start their work. They report the outcome later, by calling a method of
+    `Agent`. The methods for volumes take `before` and `now`. These are the agent's reservations and persistent volumes
+    before and after a change.
     """
 
     def send_to_master(self, message: agent_protocol.FromAgent) -> None: ...
@@ -38,8 +38,9 @@ class AgentEffects(Protocol):
         """Return the reason to end the container if it has exceeded a resource limit, or else None."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        """Kill all processes of the container. `Agent.container_exited` follows, unless the exit was reported
-        already.
+        """Kill all processes of the container.
+
+        `Agent.container_exited` is called later, unless the exit has been reported already.
         """
 
     def adopt(self, executor: ExecutorRecord) -> None:
@@ -58,9 +59,9 @@ class AgentEffects(Protocol):
         """Create the persistent volumes that are missing. Returns the volumes that cannot be created."""
 
     def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Move the destroyed volumes to the trash.
+        """Move the data of destroyed volumes to the trash, a folder in which the data is kept for a while.
 
-        If an operator has asked to restore data from the trash into one of the new volumes, also move that data there.
+        An operator may have asked to restore data from the trash into a new volume. That data is moved now too.
         """
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None:
