@@ -224,9 +224,11 @@ class Containers:
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
         """Give each executor that survived a restart of the agent to the containerizer that is responsible for it."""
         for containerizer in self._containerizers.values():
-            own = [executor for executor in adopted if self._find_containerizer(executor) is containerizer]
+            supported_executors = [
+                executor for executor in adopted if self._find_containerizer(executor) is containerizer
+            ]
             with skip_on_failure(log, "take over all containers of the previous agent"):
-                await containerizer.recover(own)
+                await containerizer.recover(supported_executors)
 
     # AgentEffects
 
@@ -445,9 +447,9 @@ class Containers:
 
         `ending` holds the reason and the message for the final status of the container's tasks.
         """
-        if owners := self.agent.registry.find_container(container_id):
+        if framework_and_executor := self.agent.registry.find_container(container_id):
             log.info("Destroying container %s: %s", container_id, ending.message)
-            _, executor = owners
+            _, executor = framework_and_executor
             executor.ending = ending
             self.destroy(executor)
 
@@ -457,8 +459,8 @@ class Containers:
     async def _finish_container(self, container_id: str, status: int) -> None:
         """Clean up after a container that has stopped, and then report its exit to the agent."""
         self.nested.forget_within(container_id)
-        if owners := self.agent.registry.find_container(container_id):
-            _, executor = owners
+        if framework_and_executor := self.agent.registry.find_container(container_id):
+            _, executor = framework_and_executor
             executor.ending = executor.ending or self.find_exceeded_limit(executor)
             await self._clean_up(executor)
             with skip_on_failure(log, f"note the end of container {container_id} in its sandbox"):

@@ -327,10 +327,10 @@ class Agent:
         executor = framework.executors.get(executor_info.executor_id.value)
 
         # Whether the master believes that the executor is already running.
-        expected = info is not None and not message.launches_executor
-        forbidden = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=message.group)
-        rejection = forbidden or reject_if_executor_unavailable(
-            framework, executor, executor_info, tasks, expected=expected
+        master_expects_running = info is not None and not message.launches_executor
+        acl_rejection = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=message.group)
+        rejection = acl_rejection or reject_if_executor_unavailable(
+            framework, executor, executor_info, tasks, expected=master_expects_running
         )
         if self.host_shutdown.has_begun:
             rejection = framework.dropped_state, NOT_STARTED
@@ -416,12 +416,12 @@ class Agent:
 
     def _kill_task(self, framework_id: FrameworkID, task_id: TaskID, kill_policy: KillPolicy | None) -> None:
         """Ask the task's executor to kill the task. If the executor has not subscribed yet, the agent ends the task."""
-        owners = self.registry.find_task(framework_id, task_id)
-        if owners is None:
+        framework_and_executor = self.registry.find_task(framework_id, task_id)
+        if framework_and_executor is None:
             log.warning("Ignoring the kill of unknown task %s", task_id.value)
             return
 
-        framework, executor = owners
+        framework, executor = framework_and_executor
         if executor.state is ExecutorState.RUNNING:
             self._effects.send_to_executor(executor.container_id, events.make_kill_event(task_id, kill_policy))
         elif executor.state is ExecutorState.REGISTERING:
