@@ -32,7 +32,7 @@ HOST_LIST_WIDTH = 60
 ignored_yes_option = click.option(
     "-y", "--yes", is_flag=True, expose_value=False, help="For scripts; nothing is asked anyway."
 )
-"""A --yes that has no effect, for commands that never ask. It lets a script pass --yes to every command."""
+"""A --yes that has no effect, for commands that never ask. A script can therefore pass --yes to every command."""
 
 
 @click.group()
@@ -90,7 +90,7 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
         are_new_keys_in_use = outcome.adopted
         if are_new_keys_in_use:
             # mesosctl deletes only the lines of authorized_keys that it has written itself. The failure KEY_ACCEPTED
-            # means that some other line on the host still has an old key.
+            # means that somebody else has added a line with an old key. The operator must delete such a line by hand.
             only_unmanaged_lines_remain = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
             last_step = "delete those lines, and check with" if only_unmanaged_lines_remain else "run"
             self.session.warn(

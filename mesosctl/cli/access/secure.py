@@ -85,13 +85,18 @@ class SecureView(ClusterView[SecurePlan, SecureOutcome]):
     """Whether the command creates a new certificate authority and new passwords."""
     dry_run: bool
     needs_operator = True
+    """Makes the command fail at its start if nobody is at the terminal to confirm it."""
 
     def show_plan(self, plan: SecurePlan, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=dry_run)
         _describe_plan(self.cluster, self.change, plan)
 
     def show_result(self, plan: SecurePlan, outcome: SecureOutcome | None) -> None:
-        """Print the result, how to log in, and the next step. For a paused rotation, print only how to continue."""
+        """Print the result, how to log in, and the next step.
+
+        With `--pause`, a rotation stops partway, and is finished by a later command. For such a rotation, print only
+        how to continue.
+        """
         if outcome and outcome.is_paused:
             for line in format_pause_message(self.cluster, "secure --rotate"):
                 echo(line, wrap=True)
@@ -111,7 +116,10 @@ class SecureView(ClusterView[SecurePlan, SecureOutcome]):
         return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
 
     def document(self, plan: SecurePlan | None, outcome: SecureOutcome | None) -> Fields:
-        """Return the fields for --output. The hosts' report is included only if the command has run to its end."""
+        """Return the fields for --output.
+
+        The report of what changed on the hosts is included only if the command has run to its end.
+        """
         fields: Fields = {"new_keys": self.makes_keys, "runs": [], "change": str(self.change)}
         if self.change is SecureChange.ROTATE:
             fields["hosts_to_restart"] = [host.name for host in self.cluster.hosts]

@@ -162,6 +162,7 @@ class RemoveUserView(UserView):
     yes: bool
     """Whether --yes was given."""
     needs_operator = True
+    """Makes the command fail at its start if nobody is at the terminal to confirm it."""
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
         if dry_run or not self.yes:
@@ -211,10 +212,11 @@ def _list_marathon_urls(cluster: Cluster) -> list[str]:
 
 
 def _show_connection_instructions(cluster: Cluster, name: str, password: str | None) -> None:
-    """Print the shell commands that set up a new user's machine, which needs neither the inventory nor SSH access.
+    """Print the shell commands that a new user runs to set up their own machine.
 
     The commands save the CA's certificate, and set environment variables for the user, the password and Marathon's
-    address. `password` is None if the password should not be shown.
+    address. That machine then needs neither the inventory nor SSH access. `password` is None if the password should not
+    be shown.
     """
     marathons = _list_marathon_urls(cluster)
     masters = endpoints.list_master_urls(cluster)
@@ -245,7 +247,8 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
 def _show_failures(report: Report, consequence: str, command: str) -> None:
     """Print the hosts on which the change has failed.
 
-    `consequence` says what that means for the user, and `command` is the command that finishes the change.
+    `consequence` is a phrase such as "alice cannot log in there yet". `command` is the command that finishes the
+    change.
     """
     for name, failure in report.failures.items():
         echo(f"{name}: {failure.cause}: {failure.message}", err=True)

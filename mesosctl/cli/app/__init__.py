@@ -38,7 +38,10 @@ FOREIGN_COMMANDS = {
     "stop": "scale ID 0",
     "undo": "rollback",
 }
-"""For commands that users know from kubectl, Docker or Compose, the equivalent that our error message suggests."""
+"""Maps subcommands that users know from kubectl, Docker or Compose to our equivalents.
+
+These words are not accepted as commands. The error message suggests the equivalent instead.
+"""
 
 
 class _LazyCommands(Mapping[str, click.Command]):

@@ -75,7 +75,7 @@ def apply(
 
 
 class ApplyView(AppsView[ApplyPlan]):
-    """Prints the plan and the progress of `app apply`. It delegates the jobs in the files to an `ApplyJobsView`."""
+    """Prints the plan and the progress of `app apply`. An inner `ApplyJobsView` prints the parts about jobs."""
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__(quiet=quiet)
@@ -94,8 +94,10 @@ class ApplyView(AppsView[ApplyPlan]):
         super().show_event(event)
 
     def document(self, plan: ApplyPlan | None, outcome: AppsOutcome | None) -> Fields:
-        """Return the fields for --output. Besides the apps' fields, these are the jobs and Marathon's findings about
-        jobs.
+        """Return the fields for --output.
+
+        The base class supplies the fields about apps. If the files also define jobs, this method adds the field `jobs`,
+        and extends `findings` with Marathon's findings about the jobs.
         """
         document = super().document(plan, outcome)
         if plan and plan.jobs:
@@ -115,7 +117,7 @@ class ApplyView(AppsView[ApplyPlan]):
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
         """Print what happens to one app or pod, with a diff in a dry run.
 
-        Always returns True. The base class then goes on to print the consequences that Marathon predicts for the
+        Always returns True, which tells the base class to also print the consequences that Marathon predicts for the
         change.
         """
         subject = f"{change.id} {will(dry_run)} be"

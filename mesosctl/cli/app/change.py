@@ -1,12 +1,12 @@
 """Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`.
 
 Each command builds an operation from `operations/apps`, and runs it with a *view*, an object that prints the plan and
-the progress. The views here override two methods. `show_change` prints what happens to the app. If it returns True, the
-base class also prints the consequences that Marathon predicts. `build_app_fields` adds fields to the app's entry in the
-JSON or YAML output.
+the progress. The views here override two methods. `show_change` prints what happens to the app, and returns whether the
+base class should also print the consequences that Marathon predicts. `build_app_fields` adds fields to the app's entry
+in the JSON or YAML output.
 
-Marathon rejects a change that looks like a mistake, unless the user overrides that with `--accept ID`. The commands get
-these ids as `accepted`.
+Marathon rejects a change that looks like a mistake. The user can override such a rejection with `--accept ID`, and the
+commands get these ids as `accepted`.
 
 None of these commands asks for confirmation. `ignored_yes_option` lets a script pass `--yes` anyway.
 """
@@ -182,6 +182,6 @@ class UpdateView(AppsView[UpdatePlan]):
 def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
     """Wait until apps are deployed: all instances are running, and healthy if they have health checks."""
     view = AppsView[AppsPlan](quiet=quiet)
-    # The view obeys the user's --quiet. `quiet=True` here only omits the line that names the cluster, which is needed
-    # only by commands that change something.
+    # The user's --quiet goes to the view. The `quiet=True` below has a different purpose: it omits the line that names
+    # the cluster. Only commands that change something need that line.
     return perform_on_marathon(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)

@@ -55,10 +55,11 @@ def _show_history(app_history: AppHistory) -> None:
 
 
 def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
-    """Yield the table rows of one version. The first row fills all columns, and each further row has one changed
-    field.
+    """Yield the table rows of one version.
+
+    The first row fills all columns. Each further row has only one changed field, in the last column.
     """
-    # `change.now` is the field's value in the preceding version, and `change.wanted` is its value in this version.
+    # `difference.now` is the field's old value, from the preceding version. `difference.wanted` is its new value.
     lines = [
         f"{change.field}: {' → '.join(format_old_and_new(change.now, change.wanted))}" for change in version.differences
     ]

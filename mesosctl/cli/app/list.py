@@ -1,4 +1,4 @@
-"""Defines `mesosctl app list`, which prints a table of the apps and pods, and why any of them is not running properly.
+"""Defines `mesosctl app list`, which prints a table of the apps and pods, followed by notes about their problems.
 
 With `--output json` or `yaml`, the output has two lists. `apps` has the apps as Marathon returns them, and `pods` has
 Marathon's status of each pod.
@@ -63,6 +63,7 @@ def _make_row(app: ListedApp) -> tuple[str, ...]:
     # `state.wanted` is the desired number of instances, and `state.checked` tells whether the app has health checks.
     healthy = f"{state.healthy}/{state.wanted}" if state.checked else "-"
     instances = f"{state.running}/{state.wanted}"
+    # `app.runs` is what the app runs, such as its command.
     return state.id, state.status, instances, healthy, f"{app.cpus:.10g}", f"{app.mem:.10g}", app.runs
 
 

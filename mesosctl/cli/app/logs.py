@@ -87,8 +87,8 @@ def logs(
 def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
     """Print the tasks' lines, and any errors that occurred while reading them.
 
-    By default two files of each task are read: stdout has the `file_number` 0, and stderr has 1. Lines from stderr go
-    to our own standard error.
+    `file_number` is the position of a line's file among the files that are read. By default, those files are a task's
+    stdout (0) and stderr (1). Lines from the second file go to our own standard error.
     """
     for item in items:
         if isinstance(item, MesosctlError):

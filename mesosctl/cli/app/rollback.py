@@ -65,7 +65,9 @@ def rollback(
 
 class AppRollbackView(AppsView[AppRollbackPlan]):
     def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print the version that the app returns to, and the diff. Return whether there is a change at all."""
+        """Print the version that the app returns to, and the diff. Return whether there is a change
+        (`plan.pending`).
+        """
         if not plan.pending:
             echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
@@ -78,6 +80,7 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
         return True
 
     def build_app_fields(self, plan: AppRollbackPlan, change: SpecChange) -> Fields:
+        """Return extra fields for the app's entry in the JSON or YAML output."""
         return {"version": plan.version}
 
 

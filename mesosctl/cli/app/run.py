@@ -65,19 +65,18 @@ def run(
     definitions = read_definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
     operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
 
-    # The hint is needed only if mesosctl does not know on which port the program listens. A definition file or --port
-    # says so.
+    # The hint is needed only if mesosctl does not know on which port the program listens. With a definition file or
+    # with --port, the port is known.
     port_hint = "" if files or port else _make_port_hint(cmd, image)
     view = RunView(quiet=quiet, port_hint=port_hint)
     return perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
 
 def _make_port_hint(cmd: str | None, image: str | None) -> str:
-    """Return a caveat for the app's printed address: the address works only if the program listens on the assigned
-    port.
+    """Return a caveat to print below the app's address, or "" if none is needed.
 
-    Marathon assigns that port, and passes it in $PORT0. Return "" if `cmd` contains `PORT`, since the command then
-    evidently uses the variable.
+    The address works only if the program listens on the port that Marathon assigns and passes in $PORT0. If `cmd`
+    contains `PORT`, the command evidently uses that variable, so no caveat is needed.
     """
     if cmd and "PORT" in cmd:
         return ""
@@ -104,7 +103,7 @@ class RunView(AppsView[ReleasePlan]):
         return True
 
     def show_outcome(self, plan: ReleasePlan, outcome: AppsOutcome) -> None:
-        # `outcome` has a report for each app, and is empty with --no-wait. No address was printed in that case, so the
-        # hint is not needed.
+        # `outcome` has a report for each app, but is empty with --no-wait. The hint refers to the app's address, and
+        # with --no-wait no address has been printed.
         if outcome and self._port_hint:
             self.show_unless_quiet(f"  ({self._port_hint})")

@@ -83,8 +83,8 @@ def _show_details(app: AppDetails) -> None:
         echo(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)", escape=True)
     for line in format_access_warnings(app.access):
         echo(line, escape=True, colour="yellow")
-    # The app's label says that only one instance may ever run. But if that instance's host became unreachable, Marathon
-    # would start a second instance.
+    # `may_run_twice` means that the app's definition contradicts itself. A label says that only one instance may ever
+    # run. Yet Marathon would start a second instance if the first one's host became unreachable.
     if app.may_run_twice:
         echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
 
@@ -100,14 +100,15 @@ def _show_details(app: AppDetails) -> None:
 def _show_deployments_and_problems(app: AppDetails) -> None:
     """Print the app's running deployments, why the app is not working, and its last failure with that task's output."""
     state = app.state
-    # `state.cause` says why the app is not running properly, and is printed below. Omit the progress if it has the same
-    # text.
+    # `state.cause` says why the app is not running properly, and is printed below. `state.progress` sometimes has the
+    # same text, and is then omitted.
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
         echo(f"deployment {id}{progress}", escape=True)
 
-    # mesosctl ships its own Marathon, and only that Marathon reports a `diagnosis`. With any other Marathon, the cause
-    # is always that instances are waiting in the launch queue.
+    # Decide whether `state.cause` explains why instances are waiting to be launched, or describes another problem. Only
+    # the Marathon that ships with mesosctl reports a `diagnosis` of other problems. Without a diagnosis, the cause can
+    # only be about waiting instances.
     cause_is_waiting = state.status == "waiting" or not state.diagnosis
     if state.cause and state.waiting and cause_is_waiting:
         echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")
@@ -142,7 +143,10 @@ def _show_instances(app: AppDetails) -> None:
 
 
 def _show_replaced_tasks(app: AppDetails) -> None:
-    """Print the tasks that Marathon has replaced because their host is unreachable. They may still be running there."""
+    """Print the tasks that Marathon has replaced because their host is unreachable.
+
+    These tasks may still be running on that host.
+    """
     if not app.replaced_tasks:
         return
     echo()

@@ -56,8 +56,9 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
     with closing(session), ExitStack() as restore:
 
         def install_handler(number: signal.Signals, handler: Callable[[], object]) -> None:
-            """Handle a signal until the session ends. A signal that is being ignored (SIGHUP under nohup) stays
-            ignored.
+            """Handle a signal until the session ends.
+
+            A signal that is being ignored, such as SIGHUP under nohup, stays ignored.
             """
             if signal.getsignal(number) != signal.SIG_IGN:
                 previous_handler = signal.signal(number, lambda *_: handler())
@@ -86,8 +87,8 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
 def _read_inputs(resize_reader: int, terminal: bool) -> Iterator[Input]:
     """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
 
-    Empty bytes mean that standard input has ended. With `terminal`, window sizes and heartbeats are yielded even after
-    that. `resize_reader` is a pipe that becomes readable when the window has been resized.
+    Empty bytes mean that standard input has ended. The generator then stops, unless `terminal` is set: a terminal still
+    needs window sizes and heartbeats. `resize_reader` is a pipe that becomes readable when the window has been resized.
     """
     sources = [_STDIN, resize_reader]
     while terminal or _STDIN in sources:
