@@ -61,7 +61,8 @@ def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
     """
     # `difference.now` is the field's old value, from the preceding version. `difference.wanted` is its new value.
     lines = [
-        f"{change.field}: {' → '.join(format_old_and_new(change.now, change.wanted))}" for change in version.differences
+        f"{difference.field}: {' → '.join(format_old_and_new(difference.now, difference.wanted))}"
+        for difference in version.differences
     ]
     if len(lines) > MAX_LINES_PER_VERSION:
         shown = MAX_LINES_PER_VERSION - 1
@@ -88,7 +89,7 @@ def _make_document(app_history: AppHistory) -> dict[str, object]:
         {
             "version": version.version,
             "change": version.change or None,
-            "fields": [change.field for change in version.differences],
+            "fields": [difference.field for difference in version.differences],
             "by": version.by,
             "failed": version.failed,
         }
