@@ -114,7 +114,7 @@ def make_task_message(
     """Return a task as a message of the operator API, with its secrets removed.
 
     `resources` must describe reservations with the field `reservations`, not with the older `role` and `reservation`.
-    `last_sent_status` is the last status that was sent to the framework.
+    `told` is the last status that was sent to the framework.
     """
     return wire.Task(
         name=info.name,
