@@ -157,8 +157,8 @@ class Session(Events):
         """
         self._ensure_own_state_folder()
 
-        # Gathering facts needs the cluster's name and the hosts' SSH keys. `origins.is_unnamed` means that neither the
-        # inventory nor this machine has a name for the cluster. Try to get a missing name or key from the servers.
+        # Gathering facts needs the cluster's name and the hosts' SSH keys. `origins.is_unnamed` means that the
+        # inventory has no name for the cluster yet. Try to get a missing name or key from the servers.
         if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)
 
