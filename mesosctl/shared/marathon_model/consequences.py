@@ -3,7 +3,7 @@
 The effects concern instances, URLs, service ports, DNS names, VIPs (virtual service addresses) and persistent volumes.
 
 A `RunSpec` is the definition of an app or a pod. The "ingress" is the HAProxy that serves the apps' URLs and service
-ports. An app's labels ask the ingress to serve some of the app's ports, and a "route" is this request for one port.
+ports. A "route" describes how the ingress should serve one port of an app, and comes from the app's labels.
 """
 
 from __future__ import annotations
@@ -118,8 +118,8 @@ def _list_vips(spec: RunSpec) -> Iterator[str]:
 
 def _find_changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
     """Yield the persistent volumes that exist before and after the change, and that grow or get another path."""
-    # Each of these dicts is keyed by the volume's name. `shown_names` returns the name that users know a volume by: its
-    # mount path in an app, or its volume name in a pod.
+    # Each of these dicts is keyed by the name under which a volume is stored. `shown_names` gives the name that users
+    # see instead: the mount path for an app's volume, and the declared name for a pod's volume.
     old_paths = shown_names(before)
     old_sizes = defined_sizes(before)
     new_paths = shown_names(after)

@@ -62,9 +62,10 @@ def is_undecided(constraint: Constraint, agent_value: str | None) -> bool:
 
 
 def _is_same_number(first: str, second: str) -> bool:
-    """Return whether both strings are numbers, and are equal to three decimals.
+    """Return whether both strings are numbers, and are equal when rounded to three decimals.
 
-    Mesos reads an attribute such as `version:1.10` as the number 1.1, and keeps only three decimals.
+    Mesos reads an attribute such as `version:1.10` as the number 1.1, and keeps only three decimals. So a constraint
+    with the value `1.10` must match the agent's value `1.1`.
     """
     if not (_NUMBER.fullmatch(first) and _NUMBER.fullmatch(second)):
         return False

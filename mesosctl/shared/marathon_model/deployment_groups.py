@@ -4,9 +4,10 @@ The ingress is the HAProxy in front of the apps. A "route" describes how the ing
 and comes from the app's labels. A "claim" is a host name or a service port that a route asks for. A route's "access" is
 its settings for who may reach the tasks, such as authentication and allowed networks.
 
-Several apps of a deployment group may make the same claim. If their routes have the same access, the apps pool their
-tasks behind that claim. If the access differs, one app gets the claim and the others lose it. Pooling would be unsafe
-in that case: a task must never be reachable with less protection than its own app's labels ask for.
+Several apps of a deployment group may claim the same host name, for example. If their routes have the same access, the
+routes form a "pool": requests for the host name are spread over the tasks of all these apps. If the access differs, one
+app gets the host name and the others lose it. A pool would be unsafe in that case, because a task must never be
+reachable with less protection than its own app's labels ask for.
 
 Marathon and the ingress both use this module, so that they agree.
 """
@@ -25,12 +26,14 @@ _replace = msgspec.structs.replace
 
 
 class GroupMember(NamedTuple):
-    """One route of a deployment group, and which of its claims are served by the routes of other apps."""
+    """One route in a deployment group, together with the claims that the route leaves to other apps' routes."""
 
     route: IngressRoute
-    """The route, with the pooled tasks of all apps in the group that have the same access."""
+    """The route. Its tasks include the tasks of all other routes in its pool."""
     shared: frozenset[IngressClaim] = frozenset()
-    """The claims that another app with the same access serves. This route's tasks still get that traffic."""
+    """The claims that another route in the same pool serves. This route's tasks still get their part of that
+    traffic.
+    """
     lost: tuple[tuple[IngressClaim, str], ...] = ()
     """The claims that an app with different access has won, each with that app's id."""
 
@@ -87,8 +90,8 @@ def resolve_members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
     groups: dict[object, list[IngressRoute]] = {}
     for route in routes:
         if route.deployment_group:
-            # Routes belong together if they have the same `owner`. That value combines the app's parent group in
-            # Marathon, the deployment group, and the index of the port.
+            # `route.owner` identifies the deployment group. It combines the Marathon group that contains the app, the
+            # label's value, and the index of the port.
             groups.setdefault(route.owner, []).append(route)
         else:
             yield GroupMember(route)
@@ -127,8 +130,9 @@ def _find_claim_conflicts(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, I
 def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
     """Yield a `GroupMember` for each route of one deployment group.
 
-    Routes with the same access form a pool, and each route gets the tasks (`upstreams`) of its whole pool. A claim goes
-    to the first route that asks for it, in the order of `_split_into_pools`.
+    Routes with the same access form a pool, and each route gets the tasks (`upstreams`) of its whole pool. The first
+    route that asks for a claim serves it, and that route's app is called the claim's holder. `_split_into_pools`
+    determines which route is first.
     """
     holders: dict[IngressClaim, str] = {}
     for pool in _split_into_pools(group):

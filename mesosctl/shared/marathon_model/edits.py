@@ -1,8 +1,9 @@
 """Applies requested changes to Marathon's tree of groups, which contains all apps and pods.
 
 An `Edit` is one such change. `TreeDraft` parses and validates edits, and produces the new tree without storing or
-deploying anything. Every endpoint of Marathon's API that changes the tree uses `TreeDraft`, and so does Marathon's dry
-run. If a Marathon has no dry run, mesosctl uses `TreeDraft` itself to compute a preview.
+deploying anything. Every endpoint of Marathon's API that changes the tree uses `TreeDraft`, and so does the endpoint
+for dry runs. Some versions of Marathon lack that endpoint. For those, the mesosctl command uses `TreeDraft` locally to
+compute a preview.
 
 A "spec" (`RunSpec`) is the definition of an app or a pod. The function `admit` parses a spec's JSON, and checks that a
 Marathon with the given settings (`Setup`) accepts the spec.
@@ -105,15 +106,17 @@ class TreeDraft:
         self._versions = versions
         self._max_apps = max_apps
         self._pending_specs: dict[str, RunSpec] = {}
-        """The apps and pods that are not in `_root` yet.
+        """The apps and pods that edits have created or updated, but that are not inserted into `_root` yet.
 
-        Each insertion copies part of the immutable tree, so inserting them one by one would take quadratic time. `tree`
-        inserts them all at once.
+        Each insertion copies part of the immutable tree, so inserting one by one would take quadratic time. The
+        property `tree` inserts all pending apps and pods at once.
         """
         self._pending_groups: set[str] = set()
         """The ids of the groups that contain a pending app or pod."""
         self._removed: set[str] = set()
-        """The ids that are not removed from `_root` yet. For the same reason, `tree` removes them all at once."""
+        """The ids that edits have removed, but that are still in `_root`. The property `tree` removes them all at
+        once.
+        """
         self.written: list[RunSpec] = []
         """The apps and pods that the edits have created or updated, in the order of the edits."""
 
@@ -129,9 +132,10 @@ class TreeDraft:
         return self._root
 
     def apply(self, edit: Edit) -> None:
-        """Validate an edit and apply it to the draft. Raise ModelError if the edit is refused.
+        """Validate an edit and apply it to the draft.
 
-        A restart changes nothing in the tree, so this method only checks that the app exists.
+        If the edit is refused, raise RefusedEdit, InvalidJson or ValidationError. A restart changes nothing in the
+        tree, so for a restart this method only checks that the app exists.
         """
         match edit.kind:
             case "app":

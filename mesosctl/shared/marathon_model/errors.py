@@ -57,7 +57,7 @@ class RefusedEdit(ModelError):
 
 
 class ValidationError(ModelError):
-    """A definition can be read, but breaks rules."""
+    """A definition was parsed successfully, but some of its values are invalid."""
 
     status, code = 422, Code.INVALID
 
@@ -71,7 +71,7 @@ class ValidationError(ModelError):
 
 
 class InvalidJson(ModelError):
-    """JSON does not have the form of a definition: a wrong type, or a missing field."""
+    """The JSON cannot be parsed as a definition, because a field is missing or has the wrong type."""
 
     status, code = 400, Code.UNREADABLE
 

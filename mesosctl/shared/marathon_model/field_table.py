@@ -1,9 +1,12 @@
 """Tables that say how Marathon treats each field of an app, a pod or a group, and which size limits apply.
 
-Each field has a "treatment": it is implemented, read-only, ignored for a stated reason, or refused. So no field is
-accepted and then silently dropped. The tables cover the fields of Marathon 1.5 to 1.11. The module `admission` applies
-the tables, and the reference page docs/reference/fields.md is generated from them. The size limits are in the second
-half of the file.
+Each field has one of five "treatments": it is implemented, read-only, ignored for a stated reason, refused, or
+restricted to Marathon's own Mesos role. So no field is accepted and then silently dropped. The tables cover the fields
+of Marathon 1.5 to 1.11. The module `admission` applies the tables, and the reference page docs/reference/fields.md is
+generated from them.
+
+The size limits are in the second half of the file. They also cover jobs, which are commands that Marathon runs to
+completion, on demand or on a schedule.
 
 A field is given by its path, with dots between the levels. A path has no list indexes: `container.volumes.mode` is the
 `mode` of every item in the list `volumes`. `*` stands for a name that the user chooses. A treatment other than
@@ -49,7 +52,7 @@ class RefusedField:
     message: str
     """The error message, which says what is not supported and what to do instead."""
     works_on_apache_mesos: bool = False
-    """Whether the field is accepted after all when Marathon runs on Apache Mesos."""
+    """Whether the field is supported when Marathon runs on Apache Mesos instead of mesosctl's own Mesos."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -273,7 +276,7 @@ TOTAL_DEPENDENCIES = InputLimit(
     "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
 )
 SHORTEST_PATTERN = 32
-"""The minimum length that a regular expression counts as in `TOTAL_PATTERNS`.
+"""`TOTAL_PATTERNS` counts every regular expression as at least this many characters.
 
 Even a very short expression costs some time and memory to compile.
 """

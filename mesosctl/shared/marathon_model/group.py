@@ -184,8 +184,8 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
 def find_touched_specs(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
     """Return the old and the new definition of each app and pod that may differ between two trees, by id.
 
-    None stands for a definition that is missing from that tree. A definition is skipped only if both trees have the
-    very same object. So the old and the new definition in a result may still be equal.
+    None stands for a definition that is missing from that tree. Definitions are compared only by identity (`is`), so
+    the result may include a pair of definitions that are equal.
     """
     before, after = dict(_find_unshared_specs(old, new)), dict(_find_unshared_specs(new, old))
     return {id: (before.get(id), after.get(id)) for id in sorted(before.keys() | after.keys())}
@@ -282,8 +282,8 @@ def find_dependency_cycle(root: Group) -> list[str]:
     startable = {id for batch in _sort_topologically(waits_for) for id in batch}
     stuck = {id: waits_for[id] - startable for id in waits_for.keys() - startable}
 
-    # Drop the apps that merely wait for a cycle without being part of it. No stuck app waits for such an app, whereas
-    # every app in a cycle is waited for.
+    # An app may be stuck only because it waits for a cycle, without being part of the cycle. In a cycle, every app is
+    # waited for by another stuck app. So repeatedly drop the apps that no stuck app waits for.
     while not_waited_for := stuck.keys() - {other for others in stuck.values() for other in others}:
         stuck = {id: others for id, others in stuck.items() if id not in not_waited_for}
     return sorted(stuck)

@@ -41,7 +41,7 @@ class _SchedulingForm(msgspec.Struct, frozen=True):
 
 
 class _DelayForm(msgspec.Struct, frozen=True):
-    """A form with only a pod's `maxLaunchDelay`.
+    """A form with only a pod's `scheduling.backoff.maxLaunchDelay`. The two forms above are its inner levels.
 
     `Pod` fills in a default for that field, so only this form shows whether the client has set the field.
     """
@@ -123,8 +123,8 @@ def scale_group(group: Group, factor: float) -> Group:
 def _apply_form(old: Group, form: GroupForm, setup: Setup) -> Group:
     """Return the group `old` with the apps, subgroups and dependencies that the form sets.
 
-    A form cannot change pods. It may list them, but only as they already are. All violations are collected and raised
-    in one ValidationError.
+    A form may list the group's pods, but must not change them. All violations are collected and raised in one
+    ValidationError.
     """
     violations = [*id_violations(old.id)] if old.id != ROOT else []
     violations += find_refused_fields("group", {"enforceRole": form.enforceRole}, setup)
@@ -234,9 +234,9 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
 
     A relative id is resolved against the group `base`. Container networks without a name get `network_name`.
 
-    `old` is the stored pod that is being replaced, if any. If the JSON does not set `maxLaunchDelay`, the value of
-    `old` is kept. The default of that field has changed between releases, and applying the new default would restart
-    the pod.
+    `old` is the stored pod that is being replaced, if any. If the JSON does not set `maxLaunchDelay`, the pod keeps the
+    value that it has in `old`. That field had another default in earlier releases of mesosctl. Applying today's default
+    would count as a change, and would restart the pod.
     """
     # Only Marathon sets `versionInfo`, so what the client has sent is dropped.
     pod_fields = {name: value for name, value in raw.items() if name != "versionInfo"} if isinstance(raw, dict) else raw
