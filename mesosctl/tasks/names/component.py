@@ -2,7 +2,8 @@
 
 On each agent's host, the service `mesos-names` (the *resolver*) serves the DNS names and virtual IP addresses (VIPs) of
 Marathon's apps. Its status report has two kinds of errors. A *trouble* is a fault of the resolver or its host, such as
-a firewall that blocks DNS. A *problem* is a mistake in a single app, such as a wrong label.
+a firewall that blocks DNS. The report lists all troubles as `findings`. A *problem* is a mistake in a single app, such
+as a wrong label.
 
 `COMPONENT`, at the end of the file, is the description that mesosctl's commands read. `mesosctl status` and `doctor`
 work in three steps. `build_status_script` returns the shell commands that query one host. `parse_status` parses their
@@ -81,7 +82,9 @@ class ResolverState:
 
 @frozen(kw_only=True)
 class ResolversHealth:
-    """The health of the resolvers on all hosts together. A mistake in an app's label does not make them unhealthy."""
+    """The health of the resolvers on all hosts together. Problems of single apps do not make the resolvers
+    unhealthy.
+    """
 
     missing: tuple[str, ...]
     """The hosts whose resolver does not answer."""
@@ -105,13 +108,14 @@ class ResolversHealth:
 
     @property
     def only_lacks_marathon(self) -> bool:
-        """Whether all resolvers answer, and their only trouble may be that they cannot reach Marathon."""
+        """Whether all resolvers answer, and an unreachable Marathon could explain their trouble."""
         return not self.missing and may_be_waiting_for_marathon(self.trouble_code)
 
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return the summary that `mesosctl status` prints.
 
-        Every component gets `unasked`, the hosts that could not be queried. This component does not need it.
+        `unasked` has the hosts that could not be queried. `status` passes it to every `describe`, but it is unused
+        here.
         """
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
@@ -154,7 +158,10 @@ def parse_status(answer: PrintedValues) -> ResolverState:
 
 
 def judge_resolvers(cluster: Cluster, hosts: Sequence[HostStatus]) -> ResolversHealth | None:
-    """Combine the states of all resolvers. Return None if the cluster has no resolver, or if not all were queried."""
+    """Combine the states of all resolvers.
+
+    Return None if the cluster has no resolver, or if the status of any resolver's host is missing from `hosts`.
+    """
     statuses = select_role_statuses(cluster, Role.NAMES, hosts)
     if not statuses:
         return None
@@ -197,9 +204,7 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the files and settings that `mesosctl reset` removes after the service, if the host ever had a
-    resolver.
-    """
+    """Return the files and settings that `mesosctl reset` removes, or nothing if the host never had a resolver."""
     # `ownership.paths` are the paths that mesosctl has created or changed on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []
@@ -223,6 +228,8 @@ COMPONENT = Component(
     address=lambda cluster, host: endpoint(service.split_network(cluster.names).resolver, 53),
     describe_rollback_loss=_describe_rollback_loss,
     leftovers=_list_leftovers,
+    # How `status` and `doctor` examine the resolvers. `key` and `summary_key` are the fields of one host and of all
+    # hosts in the JSON output.
     probe=Probe(
         title="Names",
         key="names",

@@ -53,6 +53,12 @@ SETTINGS_FILE, NETWORK_SCRIPT, STATUS_FILE = f"{FOLDER}/settings.json", f"{FOLDE
 FILES = (UNIT, SETTINGS_FILE, NETWORK_SCRIPT)
 DATA_ENTRIES = ("names.json", ".names.json.new")
 """The files that the controller writes into `names.data_dir`."""
+
+# Shell commands that print the controller's status file, which is one line of JSON. The loop reads the file up to 8
+# times, half a second apart. It reads again if the `trouble_code` says that Marathon cannot be reached, because
+# Marathon may just have come back. It stops if the file is missing, has another `trouble_code`, or has an empty
+# `trouble`. The controller of an older mesosctl writes only the message `trouble`, and no code. The cause is then
+# unknown, so any message makes the loop read again.
 PRINT_STATUS = f"""for _ in 1 2 3 4 5 6 7 8; do
 	_report=; {{ read -r _report <{STATUS_FILE}; }} 2>/dev/null
 	case $_report in
@@ -61,14 +67,7 @@ PRINT_STATUS = f"""for _ in 1 2 3 4 5 6 7 8; do
 	esac
 	sleep 0.5
 done; printf %s "$_report\""""
-"""Shell commands that print the controller's status file.
 
-If the file reports that Marathon cannot be reached, the commands wait up to 4 seconds for that to change. Marathon may
-just have come back, and the controller may not have retried yet.
-
-The controller of an older release writes only the message `trouble`, and no `trouble_code`. The commands cannot tell
-the cause then, so they wait if there is any message.
-"""
 APPARMOR = Block(
     path="/etc/apparmor.d/local/usr.sbin.unbound",
     name="names",
@@ -79,9 +78,10 @@ _REMOVE_NETWORK = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
 NETWORK = Command(
     name=f"network of {SERVICE}", check=":", apply=":", revert=_REMOVE_NETWORK, revert_if=f"[ -d {RUN_DIR} ]"
 )
-"""A resource that lets `mesosctl reset` remove the network namespace and its link, by running `revert`.
+"""A resource that lets `mesosctl reset` remove the network namespace and its link to the host.
 
-`check` and `apply` do nothing, because the systemd unit creates the network.
+`reset` runs `revert` if `revert_if` succeeds. `check` and `apply` are the shell's no-op, because the systemd unit
+creates the network.
 """
 PORT_ADVICE = (
     "stop that program, or keep it to its own addresses (for dnsmasq: `bind-interfaces` and "
@@ -106,11 +106,11 @@ class NamesNetwork(NamedTuple):
     """The addresses of the link between the host and the network namespace that holds the VIPs."""
 
     resolver: str
-    """The address of the host's end of the link, at which the DNS resolver listens."""
+    """The address of the host's end of the link. The DNS resolver listens on this address."""
     gateway: str
     """The address of the namespace's end of the link."""
     vips: str
-    """The network from which VIPs are assigned."""
+    """The network that the VIPs belong to."""
 
 
 @functools.cache
@@ -124,7 +124,7 @@ def split_network(settings: Names) -> NamesNetwork:
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the packages, files and service that a host needs. If it no longer has the role `names`, remove them."""
+    """Return the packages, files and service for a host with the role `names`, or their removal for any other host."""
     if not host.has(Role.NAMES):
         was_installed = FOLDER in facts.ownership.paths
         return _build_service_removal(facts) if was_installed else []
@@ -211,7 +211,7 @@ def _format_settings(cluster: Cluster) -> str:
 
 
 def _marathon_login(cluster: Cluster) -> str:
-    """Return USER:PASSWORD with which the controller reads from Marathon, or "" if Marathon has no account for it.
+    """Return the controller's USER:PASSWORD for Marathon, or "" if Marathon has no account for the controller.
 
     The controller never gets the password of Marathon's administrator. If Marathon requires a password but cannot have
     this separate account, mesosctl rejects the inventory.

@@ -1,22 +1,23 @@
-"""Decides at which address the other hosts reach each host. Flags, certificates, checks and clients all use the answer.
+"""Decides which address the other hosts use to reach each host. Flags, certificates and clients all use that address.
 
 The inventory lists a host by its *entry*, which is whatever one types after `ssh`. If the entry is one of the host's
-own IP addresses, it is used as it is. But the entry may also be a DNS name, an SSH alias or a public address. Then the
-first of these rules that gives an address decides:
+own IP addresses, it is used as it is. But the entry may also be a DNS name, an SSH alias or a public address. The
+address then comes from the first of these rules that gives a result:
 
 1. The address that the inventory sets in `host_settings`.
-2. The address to which the other hosts resolve the entry, provided that the host really has this address.
+2. The address that the other hosts get when they look up the entry, provided that the host really has this address.
 3. The address that the host already uses in the cluster.
 4. The host's only address that the other hosts can reach.
 
-If no rule gives an address, the host keeps its entry, and `safety_checks.network` refuses to install the host.
+If no rule gives an address, the host keeps its entry, and a safety check later refuses to install the host.
 
-The answer for one host is a `ClusterAddress`, which is stored as `host.place`. Its `kind` is one of these:
+The result for one host is a `ClusterAddress`, which the code calls a *place*. It is stored as `host.place`. The
+places of all hosts are also stored together, as `cluster.origins.learned.places`. A place has one of these kinds:
 
     GIVEN      the inventory sets the address
-    RESOLVED   the other hosts get the address from DNS, so the host can follow a change of its DNS name
+    RESOLVED   the other hosts get the address from DNS, so they notice if the DNS record changes
     FOUND      mesosctl has found the address, and writes it into the other hosts' /etc/hosts
-    NAME       an earlier release of mesosctl has configured the services with the host's name, and they keep it
+    NAME       an earlier release of mesosctl has configured the services with the host's name, and they keep that name
 
 `host.ip` is the IP address in `host.place`, or the entry if `host.place` is None.
 
@@ -49,8 +50,8 @@ def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     card on the network of the other hosts, and that network may only be known after the first pass. So the passes over
     the hosts are repeated until a pass changes nothing.
     """
-    # `origins.learned.places` holds the addresses of all hosts. Contradictory facts could make the passes go in a
-    # circle. So the loop ends as soon as any earlier result comes back, and not only the last result.
+    # Contradictory facts could make the passes alternate between several results forever. So the loop ends as soon as a
+    # pass repeats any earlier result, and not only the last result.
     seen = set()
     while cluster.origins.learned.places not in seen:
         seen.add(cluster.origins.learned.places)
@@ -59,11 +60,11 @@ def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def forget_addresses_of_former_members(cluster: Cluster) -> Cluster:
-    """Return the cluster without the addresses of hosts that have left it.
+    """Return the cluster without the addresses of hosts that have left the cluster.
 
-    A host has left if it is neither in the inventory nor in `cluster.record`, the list of members that is stored on the
-    cluster's servers. A host that was only deleted from the inventory is still in that record. It keeps its address,
-    because `mesosctl remove` and `replace` need the address.
+    A host has left if it is neither in the inventory nor in `cluster.record`. The record is a list of the cluster's
+    hosts that is stored in the cluster itself. A host that was only deleted from the inventory is still in the record.
+    That host keeps its address, because `mesosctl remove` and `replace` need the address.
     """
     members = {host.entry for host in cluster.hosts}
     if cluster.record:
@@ -90,8 +91,9 @@ def _set_addresses(cluster: Cluster, places: Iterable[ClusterAddress]) -> Cluste
 
 
 class AddressFinder:
-    """Applies the module's four rules to one host at a time, given the facts of all hosts and their addresses so
-    far.
+    """Applies the module's four rules to one host at a time.
+
+    It uses the facts of all hosts, and the addresses that earlier passes have found.
     """
 
     def __init__(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
@@ -122,10 +124,10 @@ class AddressFinder:
         return place and self._note_how_agent_listens(host, place)
 
     def list_candidates(self, host: Host) -> list[str]:
-        """Return the addresses at which the other hosts may be able to reach a host. The host must have facts.
+        """Return the addresses of a host that the other hosts may be able to reach. The host must have facts.
 
-        Addresses on a network with another host of the cluster are preferred, and so are addresses of the cluster's IP
-        version. The address at which mesosctl logged in over SSH comes first.
+        If some addresses share a network with another host of the cluster, only those are kept. Next, if some have the
+        cluster's IP version, only those are kept. The address that mesosctl used for its SSH login comes first.
         """
         network = self._facts[host.name].network
         if not network.interfaces:  # the host lacks the program `ip`
@@ -148,20 +150,20 @@ class AddressFinder:
         # A host without the program `ip` reports no addresses, so the entry is assumed to be its own.
         interface_addresses = facts.network.addresses
         may_be_own = not interface_addresses or host.entry in interface_addresses
-        # If `ssh.address` is set, mesosctl logs in at that other address. The entry can then only be meant for the
-        # other hosts.
+        # If `ssh.address` is set, mesosctl connects to that address instead of the entry. The operator must then have
+        # meant the entry as the address for the other hosts.
         if may_be_own or host.ssh.address:
             return True
 
-        # `own_addresses` returns the addresses with which the host was installed. Such an address need not be on an
-        # interface: it may be a floating IP, which the operator has made to work.
+        # `own_addresses` returns the addresses that the host's services are already configured with. Such an address
+        # need not be on an interface. It may be a floating IP, which the operator routes to the host.
         is_installed_with_it = not host.place and own_addresses(facts) == {host.entry}
         return is_installed_with_it or has_explicit_listen_addresses(self._cluster, host)
 
     # Rules 2 to 4
 
     def _resolve_entry_in_dns(self, host: Host, facts: Facts) -> ClusterAddress | None:
-        """Rule 2: return the address to which the host's entry resolves, if the host has that address."""
+        """Rule 2: look up the host's entry, and return the resulting address if the host has that address."""
         if self._is_single_host and is_loopback(host.entry):
             return ClusterAddress(entry=host.entry, ip="127.0.0.1", kind=AddressKind.RESOLVED)
         if host.place and host.place.kind is AddressKind.FOUND:
@@ -178,18 +180,20 @@ class AddressFinder:
         if not matches:
             return None
 
-        # Prefer the present address, and then the IP version that the cluster uses.
+        # Prefer the host's current address, and then the IP version that the cluster uses. False sorts before True.
         best = min(matches, key=lambda ip: (ip != host.ip, (":" in ip) != self._uses_ipv6, ip))
         is_known_to_all = all(best in answer for answer in self._list_peer_lookups(host))
         kind = AddressKind.RESOLVED if is_known_to_all else self._choose_kind(host, facts)
         return ClusterAddress(entry=host.entry, ip=best, kind=kind)
 
     def _keep_current_address(self, host: Host, facts: Facts) -> ClusterAddress | None:
-        """Rule 3: return the address that the host already uses, so that a new network card or a DNS outage cannot move
-        it.
+        """Rule 3: return the address that the host already uses.
+
+        This rule keeps a new network card or a DNS outage from changing the address.
         """
         usable = {ip for ip in facts.network.addresses if not is_loopback(ip)}
-        # Prefer `host.ip`, the address known so far. Fall back to the addresses with which the host was installed.
+        # Prefer `host.ip`, the address known so far. Fall back to the addresses that the host's services are configured
+        # with.
         in_use = ({host.ip} & usable) or (own_addresses(facts) & usable)
         if len(in_use) != 1:
             return None
@@ -198,7 +202,7 @@ class AddressFinder:
     def _take_only_candidate(self, host: Host, facts: Facts) -> ClusterAddress | None:
         """Rule 4: return the host's address if `list_candidates` finds only one address.
 
-        A cluster of a single host may have several candidates. The address at which mesosctl logged in is then used.
+        In a cluster of a single host, several candidates are allowed. The address of mesosctl's SSH login is then used.
         """
         candidates = self.list_candidates(host)
         can_use_login_address = self._is_single_host and facts.network.login_address in candidates
@@ -219,9 +223,9 @@ class AddressFinder:
     def _choose_kind(self, host: Host, facts: Facts) -> AddressKind:
         """Choose between `RESOLVED` and `FOUND` for an address that some hosts cannot get from DNS at the moment.
 
-        DNS may only be down. A `FOUND` address is written into /etc/hosts, where it would hide any later change in DNS.
-        So the kind stays `RESOLVED` if it was `RESOLVED` before (`is_in_dns`), and the host still has the address from
-        then.
+        The DNS failure may be temporary. A `FOUND` address is written into /etc/hosts, where it would hide any later
+        change in DNS. So the kind stays `RESOLVED` under two conditions: the host's previous address came from DNS
+        (`is_in_dns`), and the host still has that address.
         """
         has_previous_ip = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
         return AddressKind.RESOLVED if has_previous_ip and is_in_dns(host) else AddressKind.FOUND
@@ -235,8 +239,8 @@ class AddressFinder:
         if host.has(Role.MASTER) or not self._cluster.mesos.tls:
             return True
 
-        # With TLS, an agent can keep its name only if a master does. If all masters have IP addresses, every program
-        # verifies certificates by IP address, and would reject a host that is reached by name.
+        # With TLS, an agent can keep its name only if at least one master also keeps its name. If all masters have IP
+        # addresses, every program verifies certificates by IP address, and would reject a host that is reached by name.
         return self._has_master_by_name
 
     @cached_property
@@ -260,9 +264,9 @@ class AddressFinder:
         return {address for facts in self._facts.values() for address in named_hosts.collect_configured_peers(facts)}
 
     def _make_address_from_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
-        """Return an address of the kind `NAME`, with the IP addresses to which the name has been `resolved`.
+        """Return an address of the kind `NAME`. `resolved` has the IP addresses from looking up the host's name.
 
-        If the name does not resolve, return the host's earlier address of that kind, or None.
+        If the lookup gave no usable address, return the host's previous `NAME` address, or None if it had none.
         """
         addresses = _sort_without_loopback(resolved)
         if not addresses:  # the name server may be down
@@ -283,7 +287,7 @@ class AddressFinder:
         return [answer for peer, answer in self._lookups.get(host.entry, ()) if peer != host.name]
 
     def _merge_peer_lookups(self, host: Host) -> list[str]:
-        """Return every address to which another host resolves this host's entry."""
+        """Return all addresses that the other hosts got when they looked up this host's entry."""
         return _sort_without_loopback(ip for answer in self._list_peer_lookups(host) for ip in answer)
 
     @cached_property
@@ -359,5 +363,7 @@ def has_explicit_listen_addresses(cluster: Cluster, host: Host) -> bool:
 
 
 def _sort_without_loopback(addresses: Iterable[str]) -> list[str]:
-    """Return the addresses except loopback, IPv4 first. Programs that resolve a name themselves use the same order."""
+    """Return the addresses except loopback, IPv4 first. The cluster's programs use the same order after a DNS
+    lookup.
+    """
     return sorted({ip for ip in addresses if not is_loopback(ip)}, key=lambda ip: (":" in ip, ip))

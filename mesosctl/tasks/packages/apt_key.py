@@ -13,12 +13,12 @@ from mesosctl.templates.filters import sh
 FOLDER = "/etc/apt/keyrings"
 LISTS = "/var/lib/apt/lists"
 _ARMOR_LABEL = "PGP PUBLIC KEY BLOCK"
+
 # Shell code that moves the downloaded file `{new}` to `{path}`. apt expects a file that ends in .asc to be
-# ASCII-armored. Many repositories offer a binary key, so the code converts such a key. It recognizes a binary key by
-# the first byte, which is OpenPGP's tag for a public key.
-#
-# Any other file, such as a proxy's error page, is rejected with the message `{wrong}`. apt would later only report a
-# missing signature.
+# ASCII-armored, which means that it contains `_ARMOR_LABEL` (`{text}`). Many repositories offer a binary key instead,
+# so the code converts such a key. A binary key begins with the byte 98, 99 or c6, OpenPGP's tags for a public key. Any
+# other file, such as a proxy's error page, is rejected with the message `{wrong}`. Otherwise the mistake would only
+# show later, when apt reports a missing signature.
 _INSTALL_AS_ARMOR = """
 if ! grep -q {text} {new}; then
 	case $(head -c 1 {new} | od -An -tx1) in
@@ -36,13 +36,13 @@ if ! grep -q {text} {new}; then
 	}} >{new}.text && mv {new}.text {new} || exit
 fi
 mv {new} {path}"""
-# Shell code that checks whether the installed key needs to be renewed. It fails if that key has expired and the
-# repository offers a valid key. When a check fails, mesosctl runs the command's `apply`, which downloads the key again.
-#
-# A host may lack gpg, so the code detects the expiry as apt does: it runs gpgv on the downloaded package lists.
-#
-# If the repository's key has expired too, the code prints a note and succeeds. Otherwise every run of mesosctl would
-# fail until the key's owner renews the key.
+
+# Shell code that fails if the installed key `{path}` has expired and the repository offers a valid key. When this check
+# fails, mesosctl downloads the key again. A host may lack gpg, so the function `expired KEY` detects an expiry as apt
+# does. It decodes the key into a temporary keyring, and runs gpgv on apt's package lists in `{lists}`. If the installed
+# key has expired, `{download}` fetches the repository's key to `$_keys/offered`. If the download fails or that key has
+# expired too, the code prints `{note}` and succeeds. Otherwise every run of mesosctl would fail until the key's owner
+# renews the key.
 _IS_CURRENT = """(
 _keys=$(mktemp -d) || exit 0
 trap 'rm -rf "$_keys"' EXIT

@@ -1,15 +1,16 @@
 """Installs the packages of unbound and HAProxy, and keeps the systemd units of those packages from running.
 
 mesosctl runs these programs from its own services. Service discovery (the role `names`) uses both, and the ingress (a
-reverse proxy for apps) uses HAProxy. The functions return resources, which describe a host's desired state.
+reverse proxy for apps) uses HAProxy. The functions return resources, which describe a host's desired state. A
+`Command` is a resource whose shell code `apply` runs if its `check` fails.
 
 The packages are installed at one of two times:
 
-- On a new host that uses apt, `resources` installs them before all other software. Each apt transaction takes seconds,
-  whatever it installs, so later packages that are marked `may_go_early` join this transaction. unbound has to lead and
-  cannot join another transaction, because its units must be masked right before it and disabled right after it.
-- On any other host, `packages_for_role` installs them together with the service that needs them. A command may set up
-  only that service on such a host, and skip the step that calls `resources`.
+- On a new host that uses apt, `resources` installs them before all other software. Even a small apt transaction takes
+  seconds. So mesosctl adds later packages to unbound's transaction, if they are marked `may_go_early`. unbound itself
+  cannot be moved to another transaction, because its units must be masked right before it is installed.
+- On any other host, `packages_for_role` installs them together with the service that needs them. On such a host,
+  mesosctl may set up only that one service, and never call `resources`.
 
 Two shell functions are defined on the host. `recorded 'package NAME'` tests whether mesosctl has installed a package,
 and `starts_at_boot NAME` tests whether a service is enabled.
@@ -32,11 +33,12 @@ ACME_CLIENT = "dehydrated"
 
 _PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
 _TIMER = "unbound-anchor.timer"
-"""On the RHEL family, this timer comes with unbound's library.
+"""A systemd timer that comes with unbound's library on the RHEL family.
 
 Another program may have installed that library, so the timer is left alone if it is already enabled.
 """
 _MASKED = "[ -L /run/systemd/system/unbound.service ]"
+"""A shell test of whether unbound's unit is masked until the next reboot."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -60,8 +62,8 @@ def acme_packages(cluster: Cluster) -> tuple[str, ...]:
 def _should_install_early(facts: Facts) -> bool:
     """Return whether a host uses apt and is new, so that the packages are installed before its other software.
 
-    A host is new if no release of Mesos is unpacked on it. Service discovery and the ingress both run from a release.
-    So on a new host, the step that installs all software (and calls `resources`) must run before either is set up.
+    A host is new if no release of Mesos is unpacked on it. Service discovery and the ingress both run from such a
+    release. So on a new host, mesosctl must first install all software, and that step calls `resources`.
     """
     return facts.package_manager == "apt" and not facts.releases
 
@@ -83,6 +85,7 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
     """
     names = ("unbound", "iproute2" if facts.family == "debian" else "iproute")
     return [
+        # Before unbound is installed, mask its units. Also mask the timer, unless the timer is already enabled.
         Command(
             name="unbound kept from starting at its installation",
             check=f"[ -x /usr/sbin/unbound ] || {_MASKED}",
@@ -90,6 +93,7 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
             f"systemctl mask --runtime {_PACKAGE_UNITS}",
         ),
         Packages(names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster)),
+        # Unmask and disable the units. The timer is included only if the first command has masked it.
         Command(
             name=f"unbound disabled in favour of {NAMES.service}",
             check=f"! recorded 'package unbound' || ! {{ {_MASKED} || starts_at_boot unbound; }}",

@@ -29,7 +29,9 @@ class Tool(NamedTuple):
     suffix: str = ""
     """If set, the tool is needed only if the inventory names a tarball with this suffix."""
     only_inspects: bool = False
-    """Whether only diagnostic checks use the tool. Such a tool is optional, so it is not installed from a bundle."""
+    """Whether only diagnostic checks use the tool. Such a tool is optional, so a cluster with a bundle goes without
+    it.
+    """
 
 
 TOOLS = (
@@ -46,15 +48,15 @@ TOOLS = (
 )
 PROGRAMS = tuple(program for tool in TOOLS for program in tool.programs)
 KEPT_ON_RESET = ("findutils", "diffutils", "util-linux")
-"""The packages that `mesosctl reset` does not uninstall, because its own scripts on the host use them."""
+"""The packages that `mesosctl reset` does not uninstall, because the reset itself needs them on the host."""
 NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "cmp", "xz", "bzip2")}
 """By OS family, the programs that a minimal installation is assumed to lack. A bundle includes their packages."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resource that installs the packages of the missing tools, or nothing if no tool is missing.
+    """Return the desired state "these packages are installed" for the missing tools, or nothing if no tool is missing.
 
-    `may_go_early` lets the packages join an earlier transaction of the package manager, which saves time.
+    `may_go_early` lets mesosctl add the packages to an earlier transaction of the package manager, which saves time.
     """
     names = missing_packages(cluster, facts)
     if not names or not facts.package_manager:

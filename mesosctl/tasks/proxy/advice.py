@@ -1,7 +1,7 @@
 """Warnings and notes about the inventory's proxy settings, which `mesosctl check`, `render` and `proxy set` print.
 
-A *tool* is a program for which mesosctl configures the proxy, such as wget, git or Docker. `TOOLS` describes all of
-them, and `cluster.proxy.tools` has the inventory's on/off switch for each.
+mesosctl configures the proxy in several programs, such as wget, git and Docker. `TOOLS` describes these programs, and
+`cluster.proxy.tools` has the inventory's on/off switch for each program.
 """
 
 from __future__ import annotations
@@ -36,9 +36,7 @@ def list_warnings(cluster: Cluster) -> list[str]:
 
 
 def list_login_notes(cluster: Cluster) -> list[str]:
-    """Return a note if the proxy's credentials are written to files that every user can read. The note lists the
-    files.
-    """
+    """Return a note that lists the world-readable files with the proxy's credentials, or [] if there are none."""
     if not cluster.proxy.configured or not cluster.proxy.username:
         return []
 

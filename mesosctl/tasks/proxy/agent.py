@@ -5,7 +5,9 @@ variables from /etc/profile.d/proxy.sh (`PROFILE`). So the agent is restarted wh
 distribution of Mesos.
 
 Docker tasks get the variables from `CONTAINER_PROXY_FILE`. Only mesosctl's own implementation of the agent reads this
-file. It does so each time it launches a task, and needs no restart.
+file. That agent rereads the file each time it launches a task, and so needs no restart.
+
+A `Resource` describes a desired state of a host, such as a file, which mesosctl later brings about.
 """
 
 from __future__ import annotations
@@ -34,13 +36,11 @@ mesosctl looks for this module in a host's installed release, to tell whether th
 """
 _RUNNING_AGENT_RESOURCE = "proxy of the running agent"
 RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINER_PROXY_FILE}", _RUNNING_AGENT_RESOURCE)
-"""The ids of the resources whose change affects the proxy settings of new tasks."""
+"""The ids of the resources that affect the proxy settings of new tasks."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a host's `CONTAINER_PROXY_FILE`, and a command that restarts the agent if its proxy variables are
-    outdated.
-    """
+    """Return a host's `CONTAINER_PROXY_FILE`, and a command that restarts an agent with outdated proxy variables."""
     desired: list[Resource] = []
     if host.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.containers:
         desired.append(
@@ -56,8 +56,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
         # mesosctl up to 0.4 changed `PROFILE` without restarting the agent, so a running agent may have old variables.
-        # The check fails for such an agent, and `notify` then restarts it. `apply` has nothing else to do.
-        # The check passes if a restart is already pending, which a file in mesosctl's state directory `$S` marks.
+        # The check fails for such an agent, and `notify` then restarts the agent. `apply` is the shell's no-op. The
+        # check passes if a restart is already pending. mesosctl marks a pending restart with a file in `$S/dirty`,
+        # where `$S` is its state directory on the host.
         check = f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
         desired.append(Command(name=_RUNNING_AGENT_RESOURCE, check=check, apply=":", notify=(SERVICE,)))
     return desired
@@ -78,6 +79,7 @@ def _render_container_variables(cluster: Cluster) -> str:
     return json.dumps(dict(proxy_url.list_variables(cluster)), indent=2) + "\n"
 
 
-# Registers this module under the inventory's switch `proxy.tools.containers`. Other tools also give `readers`, which
-# tell `proxy show` how to read their settings. Here `proxy_processes.py` reads them from the running agent instead.
+# Registers this module under the inventory's switch `proxy.tools.containers`. Unlike the `ProxyTool` of wget or git,
+# this entry has no code for `mesosctl proxy show`. `proxy_processes.py` reads the settings from the running agent
+# instead.
 TOOL = ProxyTool(switch="containers", role=Role.AGENT, resources=resources)

@@ -21,9 +21,10 @@ from mesosctl.tasks.monitoring import alertmanager
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resource that puts the inventory's `proxy.ca` into the trust store.
+    """Return the shell commands that put the inventory's `proxy.ca` into a host's trust store.
 
-    The resource also removes certificates that mesosctl has added earlier, and that the inventory no longer lists.
+    The commands also remove certificates that mesosctl has added earlier, and that the inventory no longer lists. The
+    result is empty if there is nothing to add or to remove.
     """
     if not (cluster.proxy.authorities or facts.has_proxy_ca):
         return []
@@ -32,9 +33,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     preamble = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
-    # The functions are in ca.sh. `is_as_declared` tests whether mesosctl's anchors in the store are exactly those in
-    # `$names`. `anchor` writes one anchor, and `update_store` brings the store in line with `$names`. `$S` is
-    # mesosctl's state directory on the host.
+    # `$names` lists the anchors that should exist. `is_as_declared` tests whether mesosctl's anchors in the store match
+    # that list. If not, `apply` runs: `anchor` writes one anchor, and `update_store` makes the store match the list.
+    # `revert` does the same with an empty list, when mesosctl uninstalls the host. It runs only if mesosctl's state
+    # directory `$S` shows that a CA was installed.
     command = FileCommand(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{preamble}is_as_declared",

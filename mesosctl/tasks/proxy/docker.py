@@ -1,16 +1,15 @@
-"""Sets the proxy through which Docker pulls images on an agent's host.
+"""Sets the proxy that Docker uses to pull images on an agent's host.
 
-The proxy goes into a drop-in for Docker's systemd unit. Older setups, including docs/install-guide.md, use
-/etc/sysconfig/docker instead, but the units of current Docker packages no longer read that file. mesosctl writes the
-file only on hosts where Docker still reads it. For the formats, see Environment= and EnvironmentFile= in
-systemd.exec(5).
+The proxy goes into a drop-in for Docker's systemd unit. Older setups use /etc/sysconfig/docker instead, but the units
+of current Docker packages no longer read that file. mesosctl writes /etc/sysconfig/docker only on hosts where Docker
+still reads it. For the formats, see Environment= and EnvironmentFile= in systemd.exec(5).
 
 Docker's NO_PROXY also lists the *nodes*, which are the hosts of the cluster.
 
 The first half of the module returns resources, which describe a host's desired state. The second half serves three
-commands: `proxy show` compares Docker's settings with the inventory, `proxy test` checks which addresses Docker would
-reach through the proxy, and `init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end,
-registers both halves.
+commands. `proxy show` compares Docker's settings with the inventory. `proxy test` checks which addresses Docker would
+reach through the proxy. `init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers
+both halves.
 """
 
 from __future__ import annotations
@@ -73,15 +72,16 @@ def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> Resource:
 
 
 def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[Resource]:
-    """Return mesosctl's block of lines in Docker's file of environment variables, if Docker reads such a file here.
+    """Return mesosctl's block of lines for Docker's file of environment variables, or [] if Docker reads no such file.
 
-    If the proxy is off, the block is empty, which removes it from the file.
+    If the proxy is off, the block is empty, which removes the block from the file.
     """
     has_init_script = facts.init != "systemd"
     if has_init_script:
         path = SYSCONFIG if facts.family == "redhat" else DEBIAN_DEFAULTS
     elif SYSCONFIG in facts.docker_unit_files:
-        path = SYSCONFIG  # the unit reads it, and the proxy in it would override the drop-in
+        # Docker's unit reads this file, and an old proxy in the file would override the drop-in.
+        path = SYSCONFIG
     else:
         return []
 
@@ -90,7 +90,7 @@ def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) ->
 
 
 def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
-    """Return the resources for one of Docker's files, without a restart of Docker if only the nodes in NO_PROXY change.
+    """Return the resources for one of Docker's files. If only the nodes in NO_PROXY change, Docker is not restarted.
 
     A restart may stop containers, which is too high a price each time a host joins or leaves. So the file is written,
     but takes effect only at Docker's next restart. The result may then also have a reload of systemd, and a note for
@@ -102,6 +102,7 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
     if not docker_nodes.differs_only_in_nodes(cluster, current_text, file.content):
         return [file]
 
+    # `notify` lists the services to restart when the file changes. Move Docker from there to `postponed`.
     desired: list[Resource] = [replace(file, notify=(), postponed=file.notify)]
 
     drop_in_changes = isinstance(file, File) and current_text != file.content
@@ -126,9 +127,7 @@ def _render_drop_in(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _render_environment(cluster: Cluster, *, export: bool) -> str:
-    """Return the text of mesosctl's block in the environment file. With `export` it is for a shell, else for
-    systemd.
-    """
+    """Return mesosctl's block for the environment file: in shell syntax with `export`, and otherwise in systemd's."""
     return render(
         SYSCONFIG,
         proxy_url.make_urls(cluster.proxy),
@@ -179,9 +178,9 @@ def _find_proxy(answer: PrintedValues, url: str) -> str | None:
 
 
 def _find_excuse(cluster: Cluster, target: str) -> str:
-    """Return a reason why `proxy test` should tolerate that Docker uses the proxy for `target`, or "" if it should not.
+    """Return why it is acceptable that Docker uses the proxy for `target`, or "" if `proxy test` should report that.
 
-    A node is tolerated, because Docker's restart may have been postponed after the node joined.
+    It is acceptable for a node, because Docker's restart may have been postponed after the node joined.
     """
     is_node = target in no_proxy.nodes_for_docker(cluster)
     return "it learns of new nodes at its next restart" if is_node else ""
@@ -195,16 +194,14 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
     return find_assignments(path, text.replace("-proxy", "_proxy") if path.endswith("daemon.json") else text)
 
 
+# The part of `proxy show` that asks the running daemon for its settings. It uses functions of the surrounding script:
+# `has` tests whether a program is installed, `docker_says` prints the daemon's settings as `KEY VALUE` lines, and
+# `tell` and `setting` each report a value to mesosctl.
 _SHOW_SCRIPT = r"""
 if has docker; then
 	tell tool docker
 	docker_says | while read -r _key _value; do printf '%s\n' "$_value" | setting docker "$_key"; done
 fi
-"""
-"""The part of `proxy show` that asks the running daemon for its settings.
-
-It uses functions of the surrounding script. `docker_says` prints the daemon's settings, and `tell` and `setting` each
-report a value to mesosctl.
 """
 
 

@@ -49,8 +49,8 @@ def differs_only_in_nodes(cluster: Cluster, current_text: str, desired_text: str
 def looks_like_declared_plus_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
     """Return whether the NO_PROXY list `entries` could consist of the declared entries, followed only by nodes.
 
-    The list may be older than the current set of nodes. So any name or address could have been a node, but a network
-    such as 10.0.0.0/8 could not.
+    The list may contain hosts that have since left the cluster. So any name or address counts as a node, but a network
+    such as 10.0.0.0/8 does not.
     """
     declared = no_proxy.list_declared(cluster)
     leading_entries, further_entries = tuple(entries[: len(declared)]), entries[len(declared) :]
@@ -70,8 +70,8 @@ def make_systemd_reload(service: str) -> Resource:
     """
     is_loaded = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
     # mesosctl runs `apply` if `check` fails, and a dry run lists the failed checks as planned changes. A dry run does
-    # not write the drop-in, so systemd would report no need for a reload, and the plan would leave the reload out.
-    # So the check always fails in a dry run. mesosctl's script on the host sets `$w` to 0 there, and to 1 otherwise.
+    # not write the drop-in, so systemd would report no need for a reload, and the plan would leave the reload out. So
+    # the check always fails in a dry run. The shell variable `$w` ("write") is 0 in a dry run, and 1 in a real run.
     check = f'[ "$w" = 1 ] && {is_loaded}'
     return Command(name="systemd's copy of Docker's drop-in", check=check, apply="systemctl daemon-reload")
 

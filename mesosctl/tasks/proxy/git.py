@@ -84,14 +84,15 @@ def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[R
 
 
 def _find_login_warnings(cluster: Cluster) -> list[str]:
-    """Return a warning for each way in which git or socat would garble the proxy's user name and password."""
+    """Return a warning for each known bug of git or socat that would garble the proxy's user name and password."""
     login = proxy_url.format_login(cluster.proxy)
     messages = []
     if not login.isascii():
         messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
 
     # git percent-decodes the credentials, and libcurl before 8.8 decodes them a second time. A password such as `a%41`
-    # would have to be encoded twice for an old libcurl, but only once for a new one.
+    # would have to be encoded twice for an old libcurl, but only once for a new libcurl. No single setting works for
+    # both.
     looks_encoded = unquote(login) != login
     if looks_encoded:
         messages.append(
@@ -114,25 +115,21 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
         yield "http", match[1]
 
 
+# The part of `proxy show` that reads git's settings. It uses functions of the surrounding script: `has` tests whether a
+# program is installed, `as_login` runs a command with the variables of root's login shell, and `tell` and `setting`
+# each report a value to mesosctl.
 _SHOW_SCRIPT = r"""
 if has git; then
 	tell tool git
 	for _key in http.proxy core.gitproxy; do as_login git config --get-all $_key 2>/dev/null | setting git $_key; done
 fi
 """
-"""The part of `proxy show` that reads git's settings.
 
-It uses functions of the surrounding script. `as_login` runs a command with the variables of root's login shell, and
-`tell` and `setting` each report a value to mesosctl.
-"""
-
+# The part of `proxy test` that runs git, for http(s):// and for git:// addresses. The shell function `run` runs git
+# without a network, so git fails. `saw` reports git's output, which shows whether git tried to reach the server or the
+# proxy.
 _TRY_GIT = r"""
 try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-remote "$1" | saw git "$1"; }
-"""
-"""The part of `proxy test` that runs git, for http(s):// and for git:// addresses.
-
-`run` runs git without a network, so git fails. `saw` reports git's output, which shows whether git tried to reach the
-server or the proxy.
 """
 
 

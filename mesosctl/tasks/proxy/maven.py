@@ -35,14 +35,16 @@ from mesosctl.templates import render
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the desired state of each user's settings.xml: with the inventory's proxies, or restored if Maven gets
-    none.
+    """Return the desired state of each user's settings.xml.
+
+    The file gets the inventory's proxies. If Maven should use no proxy, mesosctl's changes to the file are undone.
     """
     maven_users = users.find_on_host(cluster, facts)
     if not _is_on(cluster):
         return [FileReverted(path=_settings_path(user)) for user in maven_users]
 
-    broken_files = find_unmergeable_files(cluster, facts)  # a safety check reports these
+    # These files are skipped here. A safety check reports them to the operator.
+    broken_files = find_unmergeable_files(cluster, facts)
     desired: list[Resource] = []
     for user in maven_users:
         if _settings_path(user) not in broken_files:
@@ -51,9 +53,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def find_unmergeable_files(cluster: Cluster, facts: Facts) -> dict[str, str]:
-    """Return the settings.xml files into which no proxy can be merged, as a mapping from path to reason.
+    """Return the settings.xml files that are too malformed to add a proxy to, as a mapping from path to reason.
 
-    Each file is tested with a trial merge of nothing.
+    Each file is tested by merging an empty list of proxies into it.
     """
     if not _is_on(cluster):
         return {}
@@ -147,12 +149,18 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
             yield protocol, f"http://{fields['host']}:{fields.get('port', '8080')}"
 
 
+# The part of `proxy show` that sends root's settings.xml. The shell function `tell KEY VALUE` reports a value to
+# mesosctl, and `has` tests whether a program is installed.
 _SHOW_SCRIPT = r"""
 if [ -f "$home/.m2/settings.xml" ]; then tell maven "$(base64 -w 0 <"$home/.m2/settings.xml")"; fi
 if has mvn; then tell tool maven; fi
 """
-"""The part of `proxy show` that sends root's settings.xml. `tell KEY VALUE` reports a value to mesosctl."""
 
+# The part of `proxy test` that runs Maven. First the script writes a project that lists each address to test as a
+# repository. The project's parent POM does not exist, so Maven searches every repository for it. Then the script runs
+# Maven without a network (`unshare -n`), with the variables of a login shell (`$_folder/login`). For each repository,
+# Maven logs a line "Using connector …" that says whether it uses a proxy. `sed` gives those lines the prefix `$n saw
+# maven`, which marks them as results for mesosctl.
 _TRY_MAVEN = r"""
 # Maven resolves a parent that exists nowhere from all addresses as repositories, and says for each which way it goes.
 try_maven() {
@@ -177,11 +185,6 @@ try_maven() {
 		sed -n "s/.*Using connector .* for \(http[^ ]*\)\(.*\)/$n saw maven \1 connector\2/p"
 }
 """  # noqa: E501
-"""The part of `proxy test` that runs Maven.
-
-The script writes a project that lists each address to test as a repository. The project's parent POM does not exist, so
-Maven tries every repository. Maven runs without a network, and logs for each repository whether it would use a proxy.
-"""
 
 
 # `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
