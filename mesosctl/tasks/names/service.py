@@ -256,7 +256,7 @@ def describe_network_conflict(cluster: Cluster, facts: Facts) -> str:
         # An overlap is harmless if the existing route is wider and goes through a gateway, as the default route does.
         # `direct` means that a route has no gateway. The service's own route, on the device `SERVICE`, is no conflict
         # either.
-        is_hidden = route.network.overlaps(network) and (route.direct or route.network.subnet_of(network))
-        if is_hidden and route.device != SERVICE:
+        would_be_overridden = route.network.overlaps(network) and (route.direct or route.network.subnet_of(network))
+        if would_be_overridden and route.device != SERVICE:
             return f"names.network {network} overlaps {route.network} on {route.device}"
     return ""

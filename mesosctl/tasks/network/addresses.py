@@ -157,8 +157,8 @@ class AddressFinder:
 
         # `own_addresses` returns the addresses that the host's services are already configured with. Such an address
         # need not be on an interface. It may be a floating IP, which the operator routes to the host.
-        is_installed_with_it = not host.place and own_addresses(facts) == {host.entry}
-        return is_installed_with_it or has_explicit_listen_addresses(self._cluster, host)
+        is_installed_with_entry = not host.place and own_addresses(facts) == {host.entry}
+        return is_installed_with_entry or has_explicit_listen_addresses(self._cluster, host)
 
     # Rules 2 to 4
 

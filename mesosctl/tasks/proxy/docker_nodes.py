@@ -68,11 +68,11 @@ def make_systemd_reload(service: str) -> Resource:
 
     Without the reload, the next restart of Docker would still use the old drop-in.
     """
-    is_loaded = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
+    needs_no_reload = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
     # mesosctl runs `apply` if `check` fails, and a dry run lists the failed checks as planned changes. A dry run does
     # not write the drop-in, so systemd would report no need for a reload, and the plan would leave the reload out. So
     # the check always fails in a dry run. The shell variable `$w` ("write") is 0 in a dry run, and 1 in a real run.
-    check = f'[ "$w" = 1 ] && {is_loaded}'
+    check = f'[ "$w" = 1 ] && {needs_no_reload}'
     return Command(name="systemd's copy of Docker's drop-in", check=check, apply="systemctl daemon-reload")
 
 
