@@ -1,15 +1,17 @@
 """Determines whether the URLs of an app are served by the ingress, and if not, why.
 
 The ingress is an HAProxy on one or more hosts that sends outside requests to apps. A *route* tells HAProxy how to serve
-one port of an app. The route can have host names, which give URLs such as `http://shop.example`. It can also have a
-*service port*, on which every ingress host listens, as in `http://10.0.0.5:10000`.
+one port of an app. The route can have host names, which give URLs such as `http://shop.example`. The route can also
+have a *service port*, on which every ingress host listens, as in `http://10.0.0.5:10000`. In the code, `host` is an
+ingress host, and `name` is the host name in a URL.
 
-Each ingress host regularly reports which *revision* of each route it has applied, and which faults it has found. A
-revision consists of two hashes. One covers the route's tasks, and the other covers the rest of the route, which is
-called its *layout*. `Serving` compares these reports with the routes that Marathon wants (see `routes.py`).
+Each ingress host regularly sends a report. The report lists the *faults* that the host has found, such as a task that
+it cannot connect to. It also has the *revision* of each route that the host has applied. A revision consists of two
+hashes: one of the route's tasks, and one of the rest of the route, which is called the *layout*. `Serving` compares the
+reports with the routes that Marathon wants (see `routes.py`).
 
-No other module decides whether a URL is served. Reports are kept only in memory, because a new leader receives them
-again within seconds.
+No other module decides whether a URL is served. Reports are kept only in memory, because a newly elected Marathon
+leader receives new reports within seconds.
 """
 
 from __future__ import annotations
@@ -52,7 +54,7 @@ class _ReceivedReport(NamedTuple):
 
 
 class _Finding(NamedTuple):
-    """The state of a URL and the reason for it.
+    """The result of judging one URL: its state, and the reason for that state.
 
     `hosts` are the ingress hosts where the URL has this state, and `seconds` is how long the state has lasted.
     """
@@ -65,7 +67,7 @@ class _Finding(NamedTuple):
 
 
 class _Port(NamedTuple):
-    """Everything about one port of an app that is needed to judge its URLs."""
+    """One port of an app, with everything that is needed to judge the port's URLs."""
 
     app_routes: AppRoutes
     """All routes of the port's app, and the host names and service ports that the app has lost to other apps."""
@@ -74,7 +76,10 @@ class _Port(NamedTuple):
     live: LiveRoute
     """The same route as it is sent to the ingress, with its tasks and its revision."""
     ready: frozenset[str]
-    """The ids of the tasks that run the app's current configuration and have passed their checks."""
+    """The ids of the tasks that run the app's current configuration and have passed their checks.
+
+    An app's configuration is its definition without the number of instances.
+    """
     age: float
     """The seconds since the app's configuration was last changed."""
 
@@ -122,7 +127,7 @@ class Serving:
         return _extract_settings(latest.report)
 
     def list_urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
-        """Return all URLs of the app, each with its state. A pod has none."""
+        """Return all URLs of the app, each with its state. The ingress does not serve pods, so a pod has no URLs."""
         if not isinstance(app, App) or not (self._workloads.has_ingress or has_labels(app)):
             return ()
         app_routes = self._routes.apps.get(app.id)
@@ -134,8 +139,8 @@ class Serving:
     def find_warnings(self, app: RunSpec) -> Iterator[AppWarning]:
         """Yield warnings about problems that do not stop the app's URLs from being served.
 
-        These are: a failed certificate order, a host name without a certificate, tasks that the ingress cannot reach
-        while it reaches others, and tasks that listen only on a loopback address.
+        There are four such problems. An order for a certificate has failed. A host name has no certificate. The ingress
+        can reach only some of the tasks. Or tasks listen only on a loopback address.
         """
         for message in self.describe_failed_orders(app):
             yield AppWarning(code=WarningCode.ORDER_FAILED, message=message, fix="mesosctl doctor says what to do")
@@ -166,7 +171,7 @@ class Serving:
     def describe_failed_orders(self, app: RunSpec) -> Iterator[str]:
         """Yield a message for each of the app's host names whose last ACME certificate order has failed.
 
-        The last report of a host that has fallen silent still counts.
+        This also uses the last report of an ingress host that has stopped reporting.
         """
         app_routes = self._routes.apps.get(app.id)
         if app_routes is None:
@@ -178,10 +183,10 @@ class Serving:
                 yield f"the order for {name} has failed on {hosts}: {failing[0].failed_orders[name]}"
 
     def _list_ingress_hosts(self) -> list[str]:
-        """Return the names of all ingress hosts, including silent hosts.
+        """Return the names of all ingress hosts, including the hosts that send no reports.
 
-        Each report lists all ingress hosts of the cluster. The names come from the recent reports or, if every host is
-        silent, from the last report that arrived.
+        Each report lists all ingress hosts of the cluster. The names come from the recent reports. If there is no
+        recent report, they come from the last report that arrived.
         """
         if not self._workloads.has_ingress:
             return []
@@ -209,10 +214,12 @@ class Serving:
             yield _Port(app_routes, route, live, frozenset(ready), age)
 
     def _judge_urls(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
-        """Yield the URLs of one port with their states: first its host names, then its service port on each host.
+        """Yield the URLs of one port with their states: first its host names, then its service port on each ingress
+        host.
 
-        A URL is marked as `required` if the app's labels ask for it, the app should have instances, and this ingress is
-        responsible for the route. An app counts as not served while a required URL is not served.
+        An app counts as not served while any `required` URL is not served. A URL is required if three things hold. The
+        app's labels ask for the URL. The app is not scaled to zero. And the route's `HAPROXY_GROUP` selects this
+        ingress rather than another load balancer.
         """
         route, settings = port.requested, self.get_ingress_settings() or IngressFacts()
         is_asked_for = _is_requested_by_labels(port.app_routes, route)
@@ -241,7 +248,8 @@ class Serving:
                 url = _format_service_url(route, self._received[host].report)
                 yield _apply_finding(_replace(template, url=url), self._judge_on_hosts(port, [host], name=None))
         elif is_asked_for and not route.hosts:
-            # There is no address to show. An entry with an empty URL tells the user why.
+            # The app asks for the port to be served, but there is no URL to show. An entry with an empty URL tells the
+            # user why.
             yield _apply_finding(template, self._judge_on_hosts(port, hosts, name=None))
 
     def _judge_on_hosts(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
@@ -296,7 +304,7 @@ class Serving:
         return _Finding(UrlState.SERVED) if applied.tasks == desired.tasks else catching_up
 
     def _make_fault_finding(self, port: _Port, host: str, faults: Sequence[RouteFault], message: str) -> _Finding:
-        """Return a NOT_SERVED finding that has lasted since the host first reported one of these faults."""
+        """Return a NOT_SERVED finding. Its duration counts from when the host first reported any of these faults."""
         since = min(self._received[host].faults_since[port.key, port.live.revision.layout, fault] for fault in faults)
         lasted = self._clock.monotonic() - since
         return _Finding(UrlState.NOT_SERVED, faults[0].reason, message, (host,), lasted)
@@ -304,8 +312,8 @@ class Serving:
     def _judge_silent_host(self, host: str) -> _Finding:
         """Return the finding for a host without a recent report.
 
-        A new leader does not receive all reports at once. So a host that has never reported counts as pending for
-        `STALE_SECONDS`, starting from the first report of any host.
+        After an election, the hosts' first reports reach the new leader at different times. So a host that has never
+        reported counts as pending for `STALE_SECONDS`, starting from the first report of any host.
         """
         now = self._clock.monotonic()
         if host in self._received:
@@ -375,8 +383,8 @@ def _make_loopback_warning(host: str) -> AppWarning:
 def _is_requested_by_labels(app_routes: AppRoutes, route: IngressRoute) -> bool:
     """Return whether the app's labels explicitly ask for this port to be served.
 
-    A label such as `HAPROXY_1_VHOST` asks for the port with that index. An app may also have `HAPROXY_GROUP` and no
-    label for any single port. That asks only for its first port, because the other ports may be unused.
+    A label such as `HAPROXY_1_VHOST` asks for the port with the index 1. An app may also have `HAPROXY_GROUP` and no
+    label with an index. Such an app asks only for its first port, because its other ports may be unused.
     """
     labels = app_routes.app.labels
     if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):

@@ -1,12 +1,13 @@
 """Isolates the apps, pods and jobs that Marathon cannot act on, so that they do not affect the others.
 
-Such an item is *set aside*: Marathon keeps it, and users can still change or delete it. This has two possible causes:
+Such an item is *set aside*: Marathon keeps the item, and users can still change or delete it. An item is set aside in
+two cases.
 
-`DefinitionReviews` finds defects in stored definitions. The API rejects such defects today, but an earlier release of
-mesosctl may have accepted them.
+First, its stored definition may have a defect. The API rejects such defects today, but an earlier release of mesosctl
+may have accepted them. `DefinitionReviews` finds these defects.
 
-`Faults` catches exceptions that occur while Marathon works on one item. Without it, such an exception would crash this
-leader, and every later leader that loads the same item.
+Second, an exception may occur while Marathon works on the item. Uncaught, the exception would crash the leading
+Marathon server, and then every successor that loads the same item. `Faults` catches these exceptions.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from mesosctl.shared.patterns import PatternError, check_pattern
 log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 60.0
-"""How long an item's launches pause after an exception. They are then retried, since the cause may be gone."""
+"""How long an item's launches pause after an exception. Marathon then tries again, since the cause may be gone."""
 _MAX_CAUSE_CHARACTERS = 300
 _MAX_LAUNCH_BYTES = 2**24
 """The size limit of one launch.
@@ -48,7 +49,10 @@ class _Fault(NamedTuple):
 
 
 class Faults:
-    """Remembers the last exception of each item, by its id, until the same step succeeds or the item changes."""
+    """Catches the exceptions that occur during work on an item, and remembers the last one by the item's id.
+
+    The exception is forgotten when the failed step of work succeeds, or when the item is changed.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -103,7 +107,7 @@ class DefinitionReview(NamedTuple):
     defect: str | None
     """Why no instance can be launched, or None."""
     is_oversized: bool
-    """Whether the definition exceeds the default size limits even when it is scaled to one instance."""
+    """Whether the definition exceeds Marathon's default size limits, even when it is scaled to one instance."""
 
 
 class DefinitionReviews:
@@ -136,7 +140,8 @@ def check_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
 def _find_defect(spec: RunSpec) -> str | None:
     """Return why the definition can never be launched, or None.
 
-    The causes are a volume that no agent can create, and a constraint with an unusable regular expression.
+    There are two such defects: a volume whose name is too long for an agent to create it, and a constraint with an
+    unusable regular expression.
     """
     for violation in find_overlong_volumes(spec):
         return f"no agent can create its volume: {violation.path} {violation.message}"

@@ -2,11 +2,12 @@
 
 A `GROUP_BY` constraint spreads instances evenly over groups of agents, such as racks. But the constraint only compares
 the groups that already have an instance. Marathon learns about other groups only from offers. If an agent's offer has
-just gone to another app, that agent is missing from the next offers, although it has room. All instances could then
-land in one group.
+just been used for another app, that agent is missing from the next offers, although it has room. All instances could
+then land in one group.
 
 So this module remembers the latest offers. A group is *occupied* if it has an instance of the app, and *vacant*
-otherwise. An instance passes up an offer from an occupied group while a remembered offer shows room in a vacant group.
+otherwise. An instance skips ("passes up") an offer from an occupied group while a remembered offer shows room in a
+vacant group.
 
 The wait lasts at most `_WAIT_SECONDS`, because the agent of the remembered offer may have left or filled up. After a
 wait has run out, the app does not wait again until all its queued instances have been launched.
@@ -29,9 +30,10 @@ from mesosctl.runtime.marathon.core.offer_matching import (
 from mesosctl.shared.marathon_model import RunSpec
 
 _WAIT_SECONDS = 2.0
-"""The longest wait, which is two of the master's allocation intervals.
+"""The longest wait. The master makes offers once a second, so this covers two rounds of offers.
 
-An upgrade stops an old instance to make room if a new instance waits too long. This wait is shorter than that limit.
+This must stay short. If a new instance waits too long during an upgrade, Marathon assumes that the cluster is full, and
+stops an old instance to make room.
 """
 _MEMORY_SECONDS = 5.0
 """An offer that is older than this is no evidence that its agent has room."""
@@ -56,8 +58,9 @@ class Spreading:
         self._seen: dict[str, _SeenOffer] = {}
         """The latest offer of each agent, by agent id, oldest first."""
         self._candidates: dict[str, deque[str]] = {}
-        """For each app id, the agents that might still have room in a vacant group. It is reset after each batch of
-        offers.
+        """For each app id, the ids of the agents in `_seen` that have not been ruled out as a better place for the app.
+
+        This dict is cleared after each batch of offers.
         """
         self._waits: dict[str, Timer] = {}
         self._have_waited: set[str] = set()
@@ -85,7 +88,7 @@ class Spreading:
         return True
 
     def on_offers_answered(self, waiting: Collection[str]) -> None:
-        """Reset the search after a batch of offers, and end the waits of apps that have nothing left to launch.
+        """Clear `_candidates` after a batch of offers, and end the waits of apps that have nothing left to launch.
 
         `waiting` has the ids of the apps that still have instances to launch.
         """
@@ -95,10 +98,10 @@ class Spreading:
             self._waits.pop(app_id).cancel()
 
     def _knows_vacant_group(self, app: RunSpec, placed: PlacedAgents) -> bool:
-        """Return whether a remembered offer has room for the app in a group that has no instance of the app.
+        """Return whether a remembered offer from a vacant group has room for an instance of the app.
 
-        An agent that was ruled out is not examined again in the same batch of offers. Its result cannot change, because
-        within a batch, groups only gain instances and offers only shrink.
+        An agent that was ruled out is not examined again in the same batch of offers. The answer for that agent cannot
+        change, because within a batch, groups only gain instances and offers only shrink.
         """
         if app.id not in self._candidates:
             self._candidates[app.id] = deque(self._seen)

@@ -1,15 +1,15 @@
 """The state of Marathon as immutable structs: instances, tasks, reservations, deployments and histories.
 
-The structs have the same form in memory and in the store. Times are seconds since the epoch.
+The structs have the same form in memory and in Marathon's persistent store. Times are seconds since the epoch.
 
-An *instance* is one copy of an app or a pod. When its task ends, the instance gets a new task, which is called its next
-*incarnation*. This goes on for as long as the instance's `goal` is RUNNING.
+An *instance* is one copy of an app or a pod. When its task ends, the instance gets a new task, and its counter
+`incarnation` increases. This goes on for as long as the instance's `goal` is RUNNING.
 
 An instance with persistent volumes runs on a reservation on one agent, its *site*. To move the instance, Marathon
 reserves a *spare* site on another agent. A *hold* keeps the instance stopped while a client of the API copies the data.
 Then comes the *switch*, in which site and spare change places.
 
-Some structs exist in large numbers, which would lengthen the pauses of Python's garbage collector. They have
+Some structs exist in large numbers, which would lengthen the pauses of Python's garbage collector. Those structs have
 `gc=False`. That is safe because they are never part of a reference cycle.
 """
 
@@ -50,7 +50,7 @@ class Condition(StrEnum):
     KILLING = "Killing"
     UNREACHABLE = "Unreachable"
     UNREACHABLE_INACTIVE = "UnreachableInactive"
-    """Unreachable for so long that another instance has replaced it."""
+    """Unreachable for so long that Marathon has replaced the instance."""
     FINISHED = "Finished"
     FAILED = "Failed"
     KILLED = "Killed"
@@ -124,7 +124,10 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
     since: float = 0.0
     """Time of the last change of `condition`."""
     agent_port: int | None = None
-    """The TCP port of the task's agent, recorded at the task's first status. mesosctl before 0.7 did not record it."""
+    """The TCP port of the task's agent, recorded at the task's first status.
+
+    It is None in records that were written before mesosctl 0.7.
+    """
 
     @property
     def host_ports(self) -> tuple[int, ...]:
@@ -132,23 +135,26 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """The IP addresses of its container."""
+        """The IP addresses of the task's container."""
         container = self.status.container_status if self.status else None
         infos = container.network_infos if container else ()
         return tuple(address.ip_address for info in infos for address in info.ip_addresses if address.ip_address)
 
 
 class VolumeState(StrEnum):
-    """Whether a persistent volume has been used, which determines what happens if an offer lacks it."""
+    """Whether a persistent volume has been used. This determines what happens if the volume is missing from an
+    offer.
+    """
 
     USED = "used"
-    """The volume may hold data. If it is missing, its instance waits for it."""
+    """The volume may hold data. If the volume is missing, its instance waits until the volume is offered."""
     UNUSED = "unused"
     """The volume was added to an existing reservation, and no task has used it. If missing, it is created again."""
     UNUSABLE = "unusable"
     """The volume was added to an existing reservation, but the agent could not create it.
 
-    It does not count as an existing volume, so the app can be rolled back to a definition without this volume.
+    Normally a definition may not drop an existing volume. This volume does not count as existing, so the app can be
+    rolled back to a definition without it.
     """
 
 
@@ -183,7 +189,7 @@ class ReservationSite(msgspec.Struct, frozen=True):
 
 
 class Hold(msgspec.Struct, frozen=True):
-    """Keeps an instance from having a task, whatever its goal, while a client reads or fills its volumes."""
+    """Keeps an instance stopped, even if its goal is RUNNING, while a client reads or writes the instance's volumes."""
 
     reason: str
     seconds: float | None = None
@@ -200,7 +206,7 @@ class Relocation(msgspec.Struct, frozen=True):
     switched_at: int | None = None
     """The first incarnation that may have written to the copied volumes. Despite its name, this is not a time.
 
-    It is None before the switch, while the original volumes are in use.
+    The value is None before the switch, while the original volumes are in use.
     """
 
 
@@ -209,7 +215,9 @@ class TaskPlace(msgspec.Struct, frozen=True, gc=False):
 
     task_id: str = field(name="taskId")
     instance: str = field(name="instance")
-    """The id that clients know. For a pod, this is the instance's id. For an app, it is the task's id."""
+    """The id by which API clients know the instance. For a pod, this is `Instance.id`. For an app, it is the task's
+    id.
+    """
     host: str = field(name="host")
     agent_id: str = field(name="agentId")
     version: str = field(name="version")
@@ -226,7 +234,8 @@ class CrashKind(StrEnum):
 class CrashSeries(msgspec.Struct, frozen=True):
     """The consecutive crashes of one instance.
 
-    `crashes` is their number, and `first_at` the time of the first. Most other fields describe the last crash.
+    `crashes` is the number of crashes, and `first_at` is the time of the first crash. Most other fields describe the
+    last crash.
     """
 
     crashes: int
@@ -239,7 +248,7 @@ class CrashSeries(msgspec.Struct, frozen=True):
     lasted: float
     """Seconds from the launch to the crash."""
     configuration: str
-    """The version of the app's configuration that crashed. A new configuration begins a new series."""
+    """The version of the definition that crashed. Any change to the definition except scaling begins a new series."""
     exceeded_mem: float | None = None
     """The memory limit of a task that was killed for exceeding it."""
     is_mixed: bool = False
@@ -251,7 +260,8 @@ class CrashSeries(msgspec.Struct, frozen=True):
 class Instance(msgspec.Struct, frozen=True, gc=False):
     """One copy of an app or a pod.
 
-    `app` is the definition that the instance runs. During an upgrade, that may be an older definition.
+    `app` is the definition that the instance runs. During an upgrade, this may differ from the app's current
+    definition.
     """
 
     id: str
@@ -261,7 +271,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     condition: Condition = Condition.SCHEDULED
     goal: Goal = Goal.RUNNING
     incarnation: int = 1
-    """The number of the instance's current task, or of the task that it is waiting for. The first task is 1."""
+    """Identifies the current or awaited task: 1 for the instance's first task, 2 for its second, and so on."""
     agent: TaskAgent | None = None
     task: InstanceTask | None = None
     created: float = 0.0
@@ -269,15 +279,18 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     """The tasks of a pod's second and later containers. The first container's task is `task`."""
     reservation: Reservation | None = None
     crashes: CrashSeries | None = None
-    """The instance's consecutive crashes, up to the end of its last task. They are stored for the next leader."""
+    """The instance's consecutive crashes, up to the end of its last task.
+
+    They are stored, so that the count survives when another Marathon server becomes the leader.
+    """
     hold: Hold | None = None
-    """Set while the instance is kept stopped for a client that reads or fills its volumes."""
+    """Set while the instance is kept stopped, so that a client can read or write the instance's volumes."""
     move: Relocation | None = None
     """Set while the instance is moving to another agent."""
     spare: ReservationSite | None = None
     """A second reservation, which no task may use.
 
-    Before the switch, it is the destination of a move. After the switch, it is the old site.
+    Before the switch, the spare is the destination of a move. After the switch, the spare is the old site.
     """
     hostname: str | None = None
     """The host name that the instance's container keeps from task to task; see `resident_containers.py`."""
@@ -313,7 +326,8 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     def needs_site(self) -> bool:
         """Whether volumes must be reserved for the instance without launching a task.
 
-        That is so if it is moving to another agent and has no spare yet, or if it is held and has no volumes yet.
+        This is true in two cases: the instance is moving to another agent and has no confirmed spare yet, or the
+        instance is held and has no volumes yet.
         """
         if self.goal is Goal.DECOMMISSIONED or (self.spare and self.spare.reservation.confirmed):
             return False
@@ -322,9 +336,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def task_id(self) -> str:
-        """The id of the instance's current task, or else of its next task. For a pod, the first container's task
-        counts.
-        """
+        """The id of the instance's current task, or else of its next task. A pod uses its first container's task."""
         if self.task:
             return self.task.id
         if isinstance(self.app, Pod):
@@ -345,8 +357,8 @@ def derive_app_and_instance_id(task_id: str) -> tuple[str, str]:
     """Return the app id and the instance id for a task that Marathon has no record of.
 
     Both are derived from the task's id, which has one of two forms. An app's task id looks like `shop_db.UUID`. A pod's
-    task id begins with the instance's id, as in `shop_db.instance-UUID.container.1`. Earlier releases of mesosctl also
-    began an app's task id with the instance's id.
+    task id begins with the instance's id, as in `shop_db.instance-UUID.container.1`. Earlier releases of mesosctl used
+    the second form for apps too.
     """
     name, separator, rest = task_id.partition(_INSTANCE_SEPARATOR)
     if separator:
@@ -380,7 +392,10 @@ class Step(msgspec.Struct, frozen=True):
 
 
 class Deployment(msgspec.Struct, frozen=True):
-    """The steps that lead from one tree of apps to another. `version` is the version of `target`."""
+    """The steps that lead from the tree of app definitions `original` to the tree `target`.
+
+    `version` is the version of `target`.
+    """
 
     id: str
     version: str
@@ -422,7 +437,7 @@ class Progress(msgspec.Struct, frozen=True):
 
 
 class HealthResult(msgspec.Struct, frozen=True):
-    """The state of one health check of one instance, as in `healthCheckResults`."""
+    """The state of one health check of one instance, as the API shows it in `healthCheckResults`."""
 
     alive: bool
     consecutive_failures: int = 0
@@ -457,7 +472,7 @@ class QueueItem(msgspec.Struct, frozen=True):
     last_unused_at: float | None
     last_used_at: float | None
     reject_launch_attempt: dict[str, tuple[int, int]]
-    """For each reason to decline, a pair: the offers declined for this reason, and the offers checked for it.
+    """For each reason to decline an offer, two counts: the offers declined for it, and the offers checked for it.
 
     The reasons are in the order in which they are checked.
     """
@@ -475,7 +490,11 @@ class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
     at: float
     kind: str
-    """An `EventKind`. It is a plain string because a later release may have stored a kind that is unknown here."""
+    """The value of an `EventKind`.
+
+    It is a plain string because, after a downgrade of mesosctl, the store may contain kinds that this release does not
+    know.
+    """
     message: str
     by: str | None
     """The user who caused the event, if there is one."""

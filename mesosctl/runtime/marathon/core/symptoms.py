@@ -1,9 +1,11 @@
 """Collects the *symptoms* of an app: signs that its current configuration does not work.
 
-There are four kinds: crashes, health checks that have not passed, instances that cannot be placed, and URLs that the
-ingress (the load balancer) does not serve. Each symptom has a reason, a duration and often a suggested fix, and is
-shown in the app's status. This module only measures. `find_release_failure` in the shared Marathon model decides when a
-symptom has lasted so long that a deployment has failed.
+An app's configuration is its definition without the number of instances. There are four kinds of symptoms: crashes,
+health checks that have not passed, instances that cannot be placed, and URLs that the ingress (the load balancer) does
+not serve. Each symptom has a reason, a duration and often a suggested fix, and is shown in the app's status.
+
+This module only measures. `find_release_failure` in `shared/marathon_model` decides when a symptom has lasted so long
+that a deployment has failed.
 """
 
 from __future__ import annotations
@@ -38,15 +40,15 @@ _FIXES: dict[str, str] = {
 }
 """The suggested fix for each reason why a URL is not served."""
 _PUBLIC_NAME_ADVICE = "if it accepts only its public name, set that as the check's host"
-"""Advice for an app that rejects the check's request, because the Host header has an IP address."""
+"""Advice for an app that rejects a health check's request because the Host header has an IP address."""
 _SLOW_START_ADVICE = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
 
 class Symptoms:
     """Measures the symptoms of apps.
 
-    `definition` returns the definition that an instance would run next. `ready` tells whether an instance has passed
-    the checks that a deployment waits for.
+    The callback `definition` returns the definition that an instance would run next. The callback `ready` tells whether
+    an instance has passed the checks that a deployment waits for.
     """
 
     def __init__(
@@ -66,9 +68,11 @@ class Symptoms:
         self._ready = ready
         self._leading_since = clock.monotonic()
         self._standstills: dict[str, float] = {}
-        """A cache of how many seconds each deployment has made no progress, by the deployment's id.
+        """A cache of each deployment's standstill, the seconds for which it has made no progress, by the deployment's
+        id.
 
-        The cache is valid for one second. Without it, each of a deployment's apps would examine all the other apps.
+        The cache is valid for one second. Without the cache, measuring each app of a deployment would examine all the
+        other apps again.
         """
         self._cached_in_second = 0
 
@@ -80,8 +84,8 @@ class Symptoms:
         `diagnosis` supplies the app's crashes and the states of its URLs. `obstacle` is the reason why instances cannot
         be placed, or None. `connected` tells whether Marathon is connected to a master.
 
-        `turn` is set while a deployment includes this app. It holds that deployment and `waits_for`, the apps that must
-        be deployed before this app gets its turn.
+        `turn` is the app's place in a running deployment, or None if no deployment includes the app. `turn.waits_for`
+        lists the apps that must be deployed first.
         """
         if turn and turn.waits_for:
             # The deployment has not reached this app, so its instances still run the old configuration.
@@ -112,8 +116,8 @@ class Symptoms:
     def _measure_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom if a running instance has not passed its health checks yet, or is failing them.
 
-        The symptom describes the instance that has gone longest without being healthy. It also says how long the app
-        may take to start.
+        The symptom describes the instance that has gone longest without being healthy. The symptom's `start_seconds` is
+        how long the app may take to start.
         """
         has_health_checks = app.has_health_checks
         not_healthy = [instance for instance in running if has_health_checks and not self._health.healthy(instance)]
@@ -122,7 +126,8 @@ class Symptoms:
 
         instance = max(not_healthy, key=self._measure_time_not_healthy)
         assert instance.agent
-        # Do not count the time before this Marathon began to lead, because it has no results from that time.
+        # Do not count the time before this Marathon server became the leader, because it has no check results from that
+        # time.
         lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._leading_since)
         # Do not count the time before the deployment began either. A deployment's version is its start time.
         if turn:
@@ -137,10 +142,10 @@ class Symptoms:
         checks = _list_health_checks(app)
         start_seconds = max(map(_compute_start_allowance, checks))
         if not has_failed:
-            # So far, `start_seconds` ignores a grace period that is only the default. Extend it to the time that the
-            # program took to open its port, but not beyond the grace period. `seconds_starting` is infinite while the
-            # port is closed. So a program that is probably still starting gets the whole grace period, even the
-            # default.
+            # No check has failed, so the program may simply be slow to start. `_compute_start_allowance` ignores the
+            # default grace period, which may be too strict here. So also allow the time that the program took to open
+            # its port, up to the grace period. While the port is still closed, `seconds_starting` is infinite, and the
+            # program gets the whole grace period.
             grace = max(check.gracePeriodSeconds for check in checks)
             start_seconds = max(start_seconds, min(grace, self._ports.seconds_starting(instance)))
 
@@ -159,8 +164,8 @@ class Symptoms:
     def _measure_time_not_healthy(self, instance: Instance) -> float:
         """Return for how many seconds the instance has not been healthy.
 
-        If it was healthy once, the time counts from when its checks began to fail. Otherwise it counts from the start
-        of the instance.
+        If the instance was healthy once, the time counts from when its checks began to fail. Otherwise the time counts
+        from the start of the instance.
         """
         now = self._clock.now()
         seconds_failing: list[float] = []
@@ -194,8 +199,8 @@ class Symptoms:
     def _is_in_transition(self, instance: Instance) -> bool:
         """Return whether the instance is starting, stopping, waiting to become ready, or paused for a limited time."""
         if instance.hold and instance.hold.seconds is not None:
-            # A "hold" keeps the instance stopped while a command such as a backup copies its volumes. This hold has a
-            # time limit (`seconds`), so it ends by itself if that command dies.
+            # A "hold" keeps the instance stopped while a command such as a backup copies the volumes. A hold with a
+            # time limit (`seconds`) ends by itself even if that command dies, so the pause is only temporary.
             return True
         if instance.condition is not Condition.RUNNING:
             return instance.condition in _TRANSIENT_CONDITIONS
@@ -241,7 +246,7 @@ class Symptoms:
 def find_unserved_url(urls: Sequence[AppUrl]) -> AppUrl | None:
     """Return the first URL that the app requires but that is not served, or None.
 
-    A URL is skipped if the only reason is that the app has no ready task.
+    A URL is skipped if it is unserved only because the app has no ready task. Other symptoms explain that case.
     """
     for url in urls:
         if url.required and url.state == UrlState.NOT_SERVED and url.reason != UrlReason.NO_TASKS:
@@ -293,9 +298,7 @@ def _suggest_health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> st
 
 
 def _sends_address_as_host(check: AppHealthCheck | PodHealthCheck) -> bool:
-    """Return whether this is an HTTP check without a `host`. Such a check sends the task's address as its Host
-    header.
-    """
+    """Return whether this is an HTTP check without a `host`, which sends the task's address as its Host header."""
     return isinstance(check, AppHealthCheck) and "HTTP" in check.protocol and check.host is None
 
 
@@ -306,9 +309,10 @@ def _list_health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthChec
 
 
 def _compute_start_allowance(check: AppHealthCheck | PodHealthCheck) -> float:
-    """Return how long the check allows an app to start: the longer of its delay and its grace period.
+    """Return how long the check allows an app to start: the longer of the check's delay and grace period.
 
-    The default grace period of five minutes says nothing about the app, so it does not count.
+    A grace period with the default value of five minutes is ignored. The app's author has not chosen that value, so it
+    does not show how long the app needs.
     """
     # Only checks that an agent runs have an initial delay.
     is_delayed = isinstance(check, PodHealthCheck) or is_run_by_agent(check)

@@ -1,11 +1,11 @@
 """Builds the `TaskInfo`, the Mesos message with which Marathon launches a task of an app or a job.
 
 `make_task_info` translates the app's definition into a command, an environment, a container and checks. The environment
-variables are those of docs/task-environment-vars.md in the original Marathon. `pod_info.py` does the same for pods, and
+variables follow docs/task-environment-vars.md of the original Marathon. `pod_info.py` builds the messages for pods, and
 reuses some of these helpers.
 
-Throughout this module, `ports` holds the host port that was assigned to each of the app's ports, or None for a port
-that has no host port.
+Throughout this module, `ports` has one entry for each of the app's ports. The entry is the assigned host port, or None
+if the port is not published on the host.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ from mesosctl.shared.marathon_model.app import Docker, HttpCheck, ShellCommand, 
 _COMMAND_EXECUTORS = ("", "//cmd")
 """The values of an app's `executor` that select Mesos' default executor for commands."""
 DEFAULT_BRIDGE = "mesos-bridge"
-"""The Mesos containerizer's network that takes the place of Docker's bridge."""
+"""The name of the network that the Mesos containerizer uses in place of Docker's bridge network."""
 DockerInfo = ContainerInfo.DockerInfo
 _DOCKER_NETWORKS = {
     "host": DockerInfo.Network.HOST,
@@ -127,11 +127,11 @@ def make_task_info(
 def _choose_user(app: App, account: str | None) -> str | None:
     """Return the Unix user that the task runs as, or None to leave the choice to Mesos or to the image.
 
-    `account` is the host's default user for this app.
+    `account` is the Unix user that Marathon's options assign to this app's tasks by default.
 
     Root in a Docker container can use a volume to become root on the host. So Marathon marks a Docker app as *never
-    root* if a non-admin has given it a volume or a `user`. Such an app gets an unprivileged user, whatever its
-    definition says.
+    root* if somebody without admin rights has given the app a volume or a `user`. Such an app gets an unprivileged
+    user, whatever its definition says.
     """
     if app.is_never_root:
         return NOBODY if account in (None, "root") else account
@@ -142,9 +142,9 @@ def _choose_user(app: App, account: str | None) -> str | None:
 def _make_confinement_parameters(app: App, account: str | None) -> tuple[Parameter, ...]:
     """Return the Docker parameters that keep a task from becoming root, if the app is marked as never root.
 
-    The parameters always forbid gaining privileges. If the app asks for a different user than `_choose_user` returns,
-    they also include a label with the app's preferred user. The agent then inspects the image, and switches to the
-    preferred user if that is safe.
+    The parameters always forbid gaining privileges. `_choose_user` may have overridden the app's own `user`. In that
+    case, the parameters also include a label with the app's `user`. The agent then inspects the image, and switches to
+    that user if doing so is safe.
     """
     if not app.is_never_root:
         return ()
@@ -229,8 +229,8 @@ def _make_custom_executor(
     executor: str, app: App, task_id: str, command: CommandInfo, container: ContainerInfo | None
 ) -> ExecutorInfo:
     """Return a custom executor: a program that is started with the app's command as its arguments."""
-    # Only root may chmod a program that is installed on the host. For other users, skip the chmod if the program is
-    # executable already.
+    # The shell line makes the program executable, and then runs it. But only root may chmod a program that is installed
+    # on the host. So if the task has its own user, the chmod is skipped when the program is already executable.
     unless_installed = f"[ -x '{executor}' ] || " if command.user else ""
     line = f"{unless_installed}chmod ug+rx '{executor}' && exec '{executor}' {app.cmd or ' '.join(app.args)}"
     return ExecutorInfo(
@@ -383,8 +383,8 @@ def make_task_variables(
 ) -> dict[str, str]:
     """Return a task's environment variables, except for variables that hold secrets.
 
-    The app's own variables override Marathon's. `prefix` is put before the names of the port variables, such as
-    `PORT0`.
+    The app's own variables override the variables that Marathon sets. `prefix` is put before the names of the port
+    variables, such as `PORT0`.
     """
     return {
         **_make_app_variables(app),
@@ -410,7 +410,9 @@ def _make_app_variables(app: App) -> dict[str, str]:
 
 
 def make_label_variables(labels: Mapping[str, str]) -> dict[str, str]:
-    """Return a variable for each label, and `MARATHON_APP_LABELS`, which lists their names."""
+    """Return a variable `MARATHON_APP_LABEL_<NAME>` for each label, and `MARATHON_APP_LABELS` with the list of
+    names.
+    """
     values = {
         _to_variable_name(name): value
         for name, value in labels.items()
@@ -422,7 +424,8 @@ def make_label_variables(labels: Mapping[str, str]) -> dict[str, str]:
 def _make_port_variables(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, str]:
     """Return the variables `PORT0`, `PORT1` and so on, `PORT_<number>`, `PORT_<NAME>`, `PORT` and `PORTS`.
 
-    The value for a port is its host port. A port without a host port gets its number inside the container.
+    The value for a port is its host port. If a port has no host port, the value is its port number inside the
+    container.
     """
     variables: dict[str, str] = {}
     assigned = [port for port in ports if port is not None]
@@ -458,8 +461,8 @@ def is_run_by_agent(check: AppHealthCheck) -> bool:
 def make_check_labels(host: str | None) -> dict[str, str]:
     """Return the labels that configure a task's health check on its agent.
 
-    One label asks the agent to report failures even during the grace period. Another label passes on `host`, the Host
-    header of an HTTP check.
+    One label asks the agent to report failures even during the grace period. The other label carries `host`, which an
+    HTTP check sends as its Host header.
     """
     return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
 
@@ -493,8 +496,8 @@ def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[in
 def _make_agent_check(app: App, ports: Sequence[int | None]) -> _MesosCheck | None:
     """Translate the app's `check` field into Mesos' form, or return None if the app has no `check`.
 
-    Unlike a health check, a failing `check` never gets the task killed. The agent only adds the result to every status
-    update.
+    Unlike a failing health check, a failing `check` never gets the task killed. The agent only adds the result to every
+    status update.
     """
     check = app.check
     if check is None:

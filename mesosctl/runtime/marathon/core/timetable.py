@@ -36,15 +36,16 @@ def find_next_time(schedule: JobSchedule, state: JobState) -> float:
 
 
 def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobState, float | None]:
-    """Advance the schedule to `now`. Return the new state, and the planned time to start a run for, or None.
+    """Advance the schedule to `now`. Return the new state, and the planned time that should start a run, or None.
 
-    Several planned times may be due, but only the latest can get a run. It gets the run if its starting deadline has
-    not passed and the concurrency policy allows it. All other due times are recorded as missed.
+    Several planned times may be due, but only the latest can start a run. It starts no run if it is more than
+    `startingDeadlineSeconds` ago, or if the previous run is still active and the job forbids concurrent runs. Every due
+    time that starts no run is recorded as missed.
     """
     newest_first = cron.times_until(schedule, now)
     passed = takewhile(lambda at: at > state.planned_until, newest_first)
-    # Only the newest `_MAX_COUNTED_TIMES` of the passed times are examined. The next planned time is the oldest and
-    # could be cut off, so it is added explicitly.
+    # Examine only the newest `_MAX_COUNTED_TIMES` of the passed times. That limit could leave out the oldest one, which
+    # `find_next_time` returns, so add that time explicitly.
     candidates = {*islice(passed, _MAX_COUNTED_TIMES), find_next_time(schedule, state)}
     due = sorted(at for at in candidates if at <= now and not any(first <= at <= last for first, last in state.spent))
 
@@ -74,9 +75,9 @@ def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1)
 def _add_spent_time(intervals: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
     """Return the spent intervals plus a new interval that consists only of the time `at`.
 
-    If there are then too many intervals, the two closest are merged, and the times between them count as spent too. The
-    closest are chosen because a clock that was far ahead leaves one large gap. The planned times in that gap are still
-    to come, and must not become spent.
+    If there are then too many intervals, two neighbours are merged, and the times between them count as spent too. The
+    neighbours with the smallest gap are chosen, for this reason: if the clock was once far ahead, a spent time lies far
+    in the future, after a large gap. The planned times in that gap are still to come, and must not become spent.
     """
     ordered = sorted([*intervals, (at, at)])
     if len(ordered) > _MAX_SPENT_INTERVALS:
