@@ -4,9 +4,9 @@ The controller keeps HAProxy's configuration up to date with Marathon's routes a
 one published port of an app. HAProxy serves each route with one backend. A backend has a fixed number of `server`
 lines, called "slots". A slot either holds a task's address or is free.
 
-In each round, the controller makes a plan of what to serve. If only tasks have changed, it updates the slots through
-HAProxy's runtime API. Otherwise it has HAProxy check a new configuration and reload. It then tests the host names and
-tasks, reports the result to Marathon, and writes `status.json` for `mesosctl status`.
+In each round, the controller makes a plan of what to serve. If only tasks have changed, the controller updates the
+slots through HAProxy's runtime API. Otherwise it has HAProxy check and load a new configuration. Finally it tests the
+host names and tasks, reports the result to Marathon, and writes `status.json` for `mesosctl status`.
 """
 
 from __future__ import annotations
@@ -107,7 +107,8 @@ class IngressController:
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
 
-        # The check returns an error message, or "" if HAProxy accepts the option.
+        # Try a small configuration that uses the option. `check_configuration` returns an error message, or "" if
+        # HAProxy accepts the configuration.
         self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TEST_CONFIGURATION)
         async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listen():
             await self._serve()
@@ -138,8 +139,8 @@ class IngressController:
     async def _update_once(self) -> None:
         """Read the settings, apply the current plan, and report the result.
 
-        If the update fails after HAProxy has started, HAProxy keeps its old configuration. The slots of that
-        configuration still follow the tasks that start and stop.
+        If the update fails after HAProxy has started, HAProxy keeps its old configuration. Tasks that have started or
+        stopped are still added to or removed from the slots of that configuration.
         """
         failure = ""
         try:
@@ -163,7 +164,7 @@ class IngressController:
     async def _apply_plan(self) -> None:
         """Make a plan and apply it: through the runtime API if only tasks have changed, and by a reload otherwise."""
         plan, previous_plan = self._make_plan(), self._applied
-        # The layout is everything that only a reload can change.
+        # A plan's `layout` holds everything that only a reload can change.
         if previous_plan and self._state is _ProxyState.LOADED and plan.layout == previous_plan.layout:
             await self._change_slots(previous_plan.backends, plan.backends)
         else:
@@ -192,6 +193,8 @@ class IngressController:
         Raises HaproxyError if HAProxy still refuses the configuration when nothing more can be left out.
         """
         while haproxy_error := await self._check_configuration(plan, plan.certificates, plan.backends):
+            # Find the routes and certificates that cause the error. The result maps each of these "culprits" to
+            # HAProxy's message.
             culprits = await find_culprits(plan, functools.partial(self._check_configuration, plan))
             has_new_culprit = not culprits.keys() <= self._planner.refused.keys()
             if not has_new_culprit:
@@ -224,14 +227,14 @@ class IngressController:
 
         This is needed just before a reload, and while a new configuration cannot be loaded.
 
-        If an app has changed its access restrictions, its backend only loses tasks and gains none. A new task would
-        otherwise be served with the old restrictions.
+        If an app has changed its access restrictions, stopped tasks are removed from its backend, but new tasks are not
+        added. The running configuration still has the old restrictions, which must not apply to the new tasks.
         """
         if self._applied is None:
             return
 
-        # The latest routes from Marathon. If several apps share host names, as in a blue-green deployment,
-        # `resolve_members` pools their tasks.
+        # Index Marathon's latest routes by backend. Several apps may share host names, as in a blue-green deployment.
+        # `resolve_members` then gives the route of each such app the tasks of all of them.
         routes = {backend_name(member.route): member.route for member in resolve_members(self._feed.routes)}
         old_backends, new_backends = self._applied.backends, []
         for backend in old_backends:
@@ -257,8 +260,8 @@ class IngressController:
             plan, served, hosts_to_retest=hosts_to_retest, tasks_to_retest=await self._fetch_failed_tasks(plan)
         )
 
-        # A revision is Marathon's version stamp on a route. The routes have none if they were read from disk, or come
-        # from an old Marathon that accepts no reports.
+        # A revision is Marathon's version stamp on a route, and a report tells Marathon which revisions are served.
+        # There are no revisions if the routes were read from disk, or if Marathon is too old to accept reports.
         if plan.from_marathon.revisions is None:
             self._reporter.set_report(None)
         else:
@@ -282,7 +285,8 @@ class IngressController:
 
     def _make_status(self, plan: ProxyPlan, failure: str) -> dict[str, object]:
         """Return the content of `status.json`."""
-        # Problems of the ingress itself, as opposed to problems of one app. Only the first is shown.
+        # `troubles` are problems of the ingress itself, and only the first is shown. The key "problems" is for single
+        # apps.
         troubles = (failure, *self._findings.list_host_troubles(plan), self._feed.trouble)
         return {
             "apps": len({route.app for route in plan.served}),

@@ -3,12 +3,12 @@
 The ingress is the HAProxy in front of Marathon's apps. A "route" is one published port of an app, and its "upstreams"
 are the app's tasks. `route_key` identifies a route as "app:port index".
 
-Each response has a digest of the routes. The next request sends the digest back, and Marathon holds that request until
-the routes have a different digest.
+Each response has a digest of the routes. The next request sends the digest back, and Marathon delays its response until
+the routes have changed.
 
-`RouteFeed` selects the tasks that should get traffic, and resolves their agents' names to IP addresses. A task on this
-very host may listen only at a loopback address, and is then given that address instead. The latest routes are also
-stored on disk, so that the ingress can start while Marathon is down.
+`RouteFeed` selects the tasks that should get traffic, and resolves their agents' names to IP addresses. A task that
+runs on the ingress host itself may listen only at a loopback address. The route then uses that loopback address for the
+task. The latest routes are also stored on disk, so that the ingress can start while Marathon is down.
 """
 
 from __future__ import annotations
@@ -79,7 +79,11 @@ class MarathonRoutes(NamedTuple):
     None unless the routes come from a Marathon that accepts such reports.
     """
     local_tasks: LocalTasks = MappingProxyType({})
-    """For each task on this host, the loopback addresses that the name of the task's agent resolves to, by task id."""
+    """The loopback addresses at which each task on this host might listen, by task id.
+
+    A host's own name often resolves to a loopback address such as 127.0.1.1. A task that binds to its agent's name then
+    listens only there.
+    """
     loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
     """The upstreams that were given a loopback address because they listen nowhere else, by `route_key`."""
 
@@ -115,8 +119,8 @@ class RouteFeed(MarathonFollower):
     async def _watch_loopback_tasks(self) -> None:
         """Keep checking which tasks on this host listen only at a loopback address, and update `latest`.
 
-        This has to poll. A task without a health check gets its route before it opens its port, and no event reports
-        that the port has been opened.
+        Polling is necessary. Marathon publishes a task without a health check before the task has opened its port, and
+        no event reports the opening.
         """
         while True:
             await asyncio.sleep(_LOOPBACK_CHECK_SECONDS)
@@ -134,8 +138,8 @@ class RouteFeed(MarathonFollower):
         """
         answer = await self._fetch_next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
-            # Nothing has changed in Marathon. But the stored routes may be outdated, because `_watch_loopback_tasks`
-            # may have changed a task's address.
+            # Nothing has changed in Marathon. But `_watch_loopback_tasks` may have changed a task's address, so the
+            # file on disk may be outdated.
             if self.routes is not self._stored:
                 await self._store_routes()
             return answer.digest
@@ -161,6 +165,7 @@ class RouteFeed(MarathonFollower):
 
         A task whose agent's name cannot be resolved is left out, and reported as a problem of its app.
         """
+        # Which tasks should get traffic also depends on which tasks get it now, so `select_upstreams` needs `in_use`.
         in_use = {upstream.task for route in self.routes for upstream in route.upstreams}
         agents = {upstream.host for route in routes for upstream in route.upstreams}
         names = [agent for agent in agents if not _is_plain_address(agent)]
@@ -173,7 +178,8 @@ class RouteFeed(MarathonFollower):
         for route in routes:
             upstreams = []
             for upstream in select_upstreams(route.upstreams, in_use):
-                if upstream.host not in addresses:  # It is an IP address already.
+                # A host that was not looked up is an IP address already.
+                if upstream.host not in addresses:
                     upstreams.append(upstream)
                 elif agent_addresses := addresses[upstream.host]:
                     upstreams.append(msgspec.structs.replace(upstream, host=agent_addresses.preferred))

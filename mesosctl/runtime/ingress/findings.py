@@ -49,7 +49,8 @@ class IngressFindings:
     ) -> None:
         """Start testing the host names and tasks that are new in `plan`, which HAProxy has just applied.
 
-        A name or task that has already passed is tested again only if it is in `hosts_to_retest` or `tasks_to_retest`.
+        `served` lists the plan's host names, with the address at which to request them. A name or task that has already
+        passed is tested again only if it is in `hosts_to_retest` or `tasks_to_retest`.
         """
         self._served = served
         self._name_tests.watch(
@@ -72,15 +73,15 @@ class IngressFindings:
     ) -> IngressReport:
         """Return the report for Marathon: which revision of each route this host serves, and the faults of each route.
 
-        A revision is Marathon's version stamp on a route. Sending it back tells Marathon that this version has been
-        applied. `refusal` is the reason why HAProxy does not accept a newer plan, or "". `failed_orders` describes the
-        ACME certificates that could not be obtained.
+        A revision is Marathon's version stamp on a route. By sending the revision back, this host confirms that it has
+        applied that version. `refusal` is the reason why HAProxy does not accept a newer plan, or "". `failed_orders`
+        describes the ACME certificates that could not be obtained.
         """
         settings = plan.settings
         keys = {_make_route_key(route) for route in plan.from_marathon.routes}
         revisions = {key: revision for key, revision in (plan.from_marathon.revisions or {}).items() if key in keys}
-        # A revision includes a digest of the route's tasks. Reporting that digest as empty tells Marathon that the
-        # route's tests have not finished yet.
+        # A revision's field `tasks` is a digest of the route's tasks. While a route's tests are unfinished, report an
+        # empty digest, so that Marathon keeps waiting for the results.
         untested_keys = {_make_route_key(route) for route in self._find_untested_routes(plan)}
         for key in revisions.keys() & untested_keys:
             revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
@@ -117,8 +118,8 @@ class IngressFindings:
 
     def list_host_troubles(self, plan: ProxyPlan) -> list[str]:
         """Return messages about what is wrong with this ingress host itself, as opposed to single apps."""
-        # `is_taken` means that another app gets the name's requests. That is a conflict between apps, not a problem of
-        # this host.
+        # A failure with `is_taken` means that requests for the host name go to another app. That is a conflict between
+        # apps, not a problem of this host.
         failures = self._name_tests.failures.values()
         return [*plan.troubles, *sorted(failure.message for failure in failures if not failure.is_taken)]
 
@@ -136,8 +137,8 @@ class IngressFindings:
             for route, faults in unreachable.items()
         ]
         outages += [f"{route.app}: {fault.message}" for route, fault in self._find_name_faults(plan)]
-        # If a fault of the plan has a host name, the HTTP or HTTPS port is occupied. `list_host_troubles` reports that,
-        # so such faults are skipped here.
+        # The plan's faults that have a host name all mean that the HTTP or HTTPS port is occupied. `list_host_troubles`
+        # already reports an occupied port, so those faults are skipped here.
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
 
         other_problems = [f"{app}: {note}" for app, notes in plan.from_marathon.problems.items() for note in notes]
@@ -177,7 +178,10 @@ class IngressFindings:
 
 
 def list_busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, object]]:
-    """Return the service ports that other programs occupy, each with its app and that program."""
+    """Return the apps' ports that other programs occupy, each with its app and that program.
+
+    `holders` has a description of the occupying program, by port.
+    """
     busy_ports: list[dict[str, object]] = []
     for route, fault in plan.route_faults():
         if fault.reason == UrlReason.PORT_IN_USE and fault.port is not None and fault.port in holders:
@@ -204,7 +208,7 @@ def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> It
 
 
 def _find_routes_to_test(plan: ProxyPlan) -> Iterator[IngressRoute]:
-    """Yield the served routes whose tasks must be tested. Marathon decides that, with `revision.probed`."""
+    """Yield the served routes whose tasks must be tested. Marathon marks them by setting `probed` in their revision."""
     revisions = plan.from_marathon.revisions or {}
     for route in plan.served:
         if (revision := revisions.get(_make_route_key(route))) and revision.probed:

@@ -28,7 +28,10 @@ class _ListeningSocket(NamedTuple):
 
 
 def can_listen_at(address: str) -> bool:
-    """Check whether this host can listen at `address`. Only `::` is really tested, since it fails if IPv6 is off."""
+    """Return whether this host can listen at `address`.
+
+    Only `::` is tested, because that address is unusable if IPv6 is switched off. Any other address is assumed to work.
+    """
     if address != "::":
         return True
     bind_errno = _try_bind("::1", port=0)
@@ -82,7 +85,8 @@ def _decode_address(hexadecimal: str) -> str:
     """Decode an address of /proc/net/tcp or tcp6, which consists of 32-bit words in the machine's byte order."""
     words = (int(hexadecimal[start : start + 8], 16) for start in range(0, len(hexadecimal), 8))
     address = ipaddress.ip_address(b"".join(struct.pack("=I", word) for word in words))
-    # Java binds an IPv4 address with an IPv6 socket.
+    # A Java program that listens at 127.0.0.1 uses an IPv6 socket, which appears as ::ffff:127.0.0.1. Return the plain
+    # IPv4 address.
     if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped:
         return str(address.ipv4_mapped)
     return str(address)

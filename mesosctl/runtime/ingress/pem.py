@@ -91,7 +91,7 @@ def is_usable(chain: str, name: str) -> bool:
 def _open_memory_file() -> IO[str]:
     """Open a nameless file in memory, which works even if the disk is full.
 
-    The Python of conda is built without `os.memfd_create`, so /dev/shm is the fallback.
+    Some builds of Python, such as conda's, lack `os.memfd_create`. They get a temporary file in /dev/shm.
     """
     if hasattr(os, "memfd_create"):
         return open(os.memfd_create("chain"), "w")

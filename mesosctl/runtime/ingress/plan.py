@@ -47,15 +47,13 @@ class ProxyPlan(NamedTuple):
     served: list[IngressRoute]
     """The routes whose tasks get traffic.
 
-    Such a route need not have a backend of its own. In a blue-green deployment, the tasks of two apps share one app's
-    backend.
+    This can be more routes than there are backends. In a blue-green deployment, two apps have a route each, but the
+    tasks of both are in one backend.
     """
     faults: dict[str, list[RouteFault]]
     """Why a route or a part of it cannot be served, by `route_key`."""
     troubles: list[str]
-    """Messages about problems that concern no single route: unusable certificates, and an occupied HTTP or HTTPS
-    port.
-    """
+    """Messages about problems that concern no single route, such as a bad certificate or an occupied HTTPS port."""
 
     @property
     def layout(self) -> ProxyLayout:

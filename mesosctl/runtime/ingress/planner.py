@@ -48,8 +48,8 @@ class Planner:
     ) -> ProxyPlan:
         """Return the plan for the given routes from Marathon.
 
-        `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
-        server slots.
+        `running` is the plan that HAProxy serves now. The ports that HAProxy itself has open do not count as occupied,
+        and tasks that are already served keep their slots.
         """
         own_ports = running.listening if running else set()
         ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), own_ports)
@@ -59,9 +59,10 @@ class Planner:
         original_routes = {(route.app, route.index): route for route in from_marathon.routes}
 
         backends, served, faults = [], [], {}
-        # Apps in one "deployment group", such as a blue and a green version, may use the same host names and ports.
-        # `resolve_members` returns one member for each route. It pools the tasks of such apps, and assigns each shared
-        # name to one of them.
+        # Several apps may form a "deployment group", such as a blue and a green version, and use the same host names
+        # and ports. For each shared name or port, only one app gets a backend, and that backend has the tasks of all
+        # the apps. `resolve_members` works this out, and returns a `GroupMember` for every route, even for a route
+        # outside any group.
         for member in resolve_members(filter(access_rules.serves, from_marathon.routes)):
             route = member.route
             servable, route_faults = self._find_servable_part(member, settings, own_ports)
@@ -95,10 +96,11 @@ class Planner:
     ) -> tuple[IngressRoute | None, list[RouteFault]]:
         """Return the part of a route that can be served, and a fault for each part that cannot.
 
-        The returned route has no tasks, and has no service port if that port is unavailable. It is None if HAProxy
-        refuses the route altogether.
+        The returned route is a copy without tasks. If the service port is unavailable, the copy has no service port
+        either. If HAProxy refuses the route altogether, None is returned in place of the route.
         """
-        # `route_with_own_claims` is the route without the host names and the port that another app of its group serves.
+        # `route_with_own_claims` is the route, minus any host names and port that the backend of another app in the
+        # deployment group serves.
         servable = _replace(member.route_with_own_claims, instances=0, upstreams=())
         faults = []
         if member.route.port and (fault := self._find_port_fault(settings, member.route.port, own_ports)):
@@ -124,8 +126,8 @@ class Planner:
     ) -> tuple[WebPorts, list[str]]:
         """Return the HTTP and HTTPS ports to listen on, and a message for each configured port that is occupied.
 
-        `current` has the ports that are open now. If the settings move a protocol to an occupied port, its current port
-        stays open instead.
+        `current` has the ports that are open now. If the settings move HTTP from port 80 to an occupied port, for
+        example, port 80 stays open instead.
         """
         configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
@@ -163,8 +165,8 @@ class Planner:
 
         files = list(filter(is_loadable, _read_certificates(settings.certificates, troubles)))
 
-        # No ACME certificate is ordered for a name that a file in `own_certificates` covers. An unusable file must not
-        # prevent the order, so such files are removed from `own_certificates`.
+        # `acme.own_certificates` lists the user's certificate files, and no ACME certificate is ordered for the names
+        # in those files. Remove the unusable files from that list, so that their names get ACME certificates instead.
         acme = settings.acme
         if acme:
             usable = {certificate.source for certificate in files}
@@ -177,7 +179,7 @@ class Planner:
 
 
 def _make_host_name_faults(route: IngressRoute, port_troubles: list[str]) -> list[RouteFault]:
-    """Return a fault for each host name of a route and each web port that is occupied."""
+    """Return a fault for every combination of a route's host name and an occupied web port."""
     return [
         RouteFault(reason=UrlReason.PORT_IN_USE, message=trouble, host_name=host)
         for trouble in port_troubles

@@ -1,10 +1,11 @@
 """Tests the ingress's host names as a client would, with a TLS handshake and a request to the running HAProxy.
 
+The ingress is the reverse proxy in front of Marathon's apps. A "route" is one published port of an app, and has one
+HAProxy backend. `route_key` identifies a route as "app:port index".
+
 Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the ingress checks that
 every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task is
 disturbed. The command `mesos-ingress --probe` goes further, and also reaches one task behind each name.
-
-A "route" is one published port of an app, and has one backend. `route_key` identifies it as "app:port index".
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class ProbeStep(StrEnum):
 
 
 class ProbeFailure(NamedTuple):
-    """Describes why a host name failed its test."""
+    """Describes why a host name failed its test. `fault` is the step that failed."""
 
     fault: ProbeStep
     message: str
@@ -66,7 +67,10 @@ class ProbeFailure(NamedTuple):
 
 
 class ServedName(msgspec.Struct, frozen=True, kw_only=True):
-    """A host name and a path, with the app, port index and certificate that a client should reach there."""
+    """A host name and a path, with what a client should get at that URL: an app's port, and a certificate.
+
+    `index` is the position of the port among the app's ports.
+    """
 
     app: str
     index: int
@@ -85,7 +89,8 @@ class ServedName(msgspec.Struct, frozen=True, kw_only=True):
 class ServedNames(msgspec.Struct, frozen=True, kw_only=True):
     """Everything needed to probe the ingress.
 
-    It is saved in `SERVED_FILE` for `--probe`. Only root may read that file, because it contains the token.
+    The running ingress saves this object in `SERVED_FILE`, where `mesos-ingress --probe` reads it. Only root may read
+    that file, because of the secret token.
     """
 
     address: str
@@ -193,7 +198,8 @@ async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | N
         status = (await _send_probe(served, port, name, ProbeDepth.TASK)).status
     except OSError as error:
         return ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
-    # HAProxy replaces any response of a task to a probe by 204. Another status is HAProxy's own error.
+    # Whatever a task answers to a probe, HAProxy turns the response into a 204. Any other status therefore comes from
+    # HAProxy itself, and means that no task has answered.
     return None if status == 204 else ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: status {status}")
 
 

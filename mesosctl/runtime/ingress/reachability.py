@@ -1,8 +1,8 @@
 """Tests whether this ingress host (with HAProxy) can connect to a task, and whether the task speaks the right protocol.
 
 Marathon's health checks cannot replace this test, because they take another path through the network. If the test
-fails, Marathon may roll back the app's new version. So the test is lenient: a task passes if it accepts the connection
-and is merely slow or silent.
+fails, Marathon may roll back the app's new version. A false alarm would be costly, so the test is lenient. A task that
+accepts the connection passes, even if it then answers slowly or not at all.
 """
 
 from __future__ import annotations
@@ -64,8 +64,8 @@ async def _find_http2_error(contact: TaskContact) -> str | None:
 async def _find_http1_error(contact: TaskContact) -> str | None:
     """Return an error if the task turns out to speak TLS or HTTP/2 instead of plain HTTP/1.
 
-    An app may refuse or drop this particular test request, so a bad response alone is not an error. An error is
-    returned only if the task then answers in another protocol.
+    An app may refuse or drop this particular test request, so a bad response alone is not an error. After a bad
+    response, the task is tried with TLS and with HTTP/2. An error is returned only if one of those works.
     """
     request = (
         f"OPTIONS / HTTP/1.1\r\nHost: {contact.host_name}\r\nUser-Agent: mesos-ingress\r\nConnection: close\r\n\r\n"

@@ -44,20 +44,21 @@ class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
 class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `policy.json`, which lies next to the settings file.
 
-    These keys have a file of their own, because the ingress of an earlier release refuses a settings file with unknown
-    keys. That older ingress may still be running during an upgrade.
+    These keys are newer than the settings file. During an upgrade of mesosctl, the old ingress may still be running,
+    and would refuse a settings file with unknown keys. So the new keys have a file of their own.
     """
 
     trusted_proxies: tuple[str, ...] = ()
     """The networks whose `X-Forwarded-` headers are trusted."""
     private_ports: bool = False
-    """If set, a service port is public only if the app's labels for that port ask for it."""
+    """If set, a service port is open to outside clients only if the app's labels explicitly ask for that."""
     strict_headers: bool = False
     """Whether all forwarding headers are removed from requests that do not come from a trusted proxy."""
     strict_paths: bool = False
     """Whether path prefixes are matched strictly.
 
-    If so, `/api` does not match `/apix`, and an app with a path prefix gets no requests that contain `/../`.
+    With strict matching, `/api` does not match `/apix`, and an app with a path prefix gets no requests that contain
+    `/../`.
     """
     cookie_per_app: bool = False
     """Whether each app has its own cookie for sticky sessions."""
@@ -125,7 +126,7 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
 class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `identity.json`, which lies next to the settings file and describes this ingress host.
 
-    It is a separate file for the same reason as `policy.json`.
+    Like `policy.json`, it is a separate file so that an older ingress can still read the settings file.
     """
 
     name: str
@@ -162,7 +163,7 @@ def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIden
     try:
         return msgspec.json.decode(settings_file.with_name("identity.json").read_bytes(), type=IngressIdentity)
     except FileNotFoundError:
-        # An ingress logs in to Marathon with a user name that ends in "@" and the name of its host.
+        # The ingress's user name for Marathon has the form NAME@HOST, so it tells the name of this host.
         login_name = settings.login.partition(":")[0]
         name = login_name.partition("@")[2] or socket.gethostname()
         specific_addresses = (address for address in settings.addresses if address not in ("0.0.0.0", "::"))

@@ -1,7 +1,7 @@
 """Runs the ingress's tests of host names and tasks in the background, and keeps their results.
 
-The thing that is tested is called a "subject". Each subject is tested again and again until it succeeds once. After
-that it is only tested again if the caller asks for a retest.
+The host name or task that is tested is called a "subject". Each subject is tested again and again until it passes once.
+After that, the subject is only tested again if the caller asks for a retest.
 """
 
 from __future__ import annotations
@@ -82,8 +82,8 @@ class BackgroundTests(Generic[Subject, Failure]):
         else:
             self.failures.pop(subject, None)
 
-        # The ingress controller waits for `changed`, and then goes through all subjects. Waking it for each of
-        # thousands of results would take quadratic time. So it is woken only when few subjects are still untried. It
-        # also polls every second.
+        # Whenever `changed` is set, the ingress's main loop goes through all subjects. Setting it for each of thousands
+        # of results would take quadratic time. So it is set only when few subjects are still untried. No result is
+        # missed, because the main loop also runs once a second.
         if is_news and len(self.untried) < _PARALLEL_ATTEMPTS:
             self._changed.set()
