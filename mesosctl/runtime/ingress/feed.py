@@ -125,10 +125,10 @@ class RouteFeed(MarathonFollower):
         while True:
             await asyncio.sleep(_LOOPBACK_CHECK_SECONDS)
             resolved = self._before_loopback
-            from_marathon = await _redirect_loopback_tasks(resolved)
+            redirected = await _redirect_loopback_tasks(resolved)
             is_still_current = resolved is self._before_loopback
-            if is_still_current and from_marathon.loopback_only != self.latest.loopback_only:
-                self.latest = from_marathon
+            if is_still_current and redirected.loopback_only != self.latest.loopback_only:
+                self.latest = redirected
                 self._changed.set()
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
