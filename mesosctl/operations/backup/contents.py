@@ -6,8 +6,8 @@ An export thus has only the files of the "control machine", the machine on which
 `Contents` is stored as compressed MessagePack, which `sealed.py` encrypts. After the contents, the file has a separate
 stream for the data of each persistent volume.
 
-A new field needs a default, so that old backups stay readable. If older versions of mesosctl would misread a change,
-the file needs a new format number.
+A new field needs a default, so that old backups stay readable. A change that older versions of mesosctl would misread
+also needs a new format number, so that those versions refuse the file.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class Data(msgspec.Struct, frozen=True):
     others: Nodes = {}
     """The nodes that belong to neither Mesos nor Marathon."""
     foreign: tuple[str, ...] = ()
-    """The names of the trees that were left out, because they belong to another ZooKeeper user."""
+    """The names of the ZooKeeper subtrees that were left out, because they belong to another ZooKeeper user."""
 
 
 class SavedVolume(msgspec.Struct, frozen=True, kw_only=True):
@@ -86,7 +86,11 @@ class UnsavedInstance(msgspec.Struct, frozen=True, kw_only=True):
     host: str
     """The hostname of the instance's agent, or "" if the instance had no agent."""
     reason: str
-    """Why the volumes are missing: a value of the enum `partial.Gap`, or an unknown value from a newer mesosctl."""
+    """Why the volumes are missing, such as "unavailable".
+
+    The enum `Gap` in `partial.py` lists the values. This field is a plain string, because a newer mesosctl may add
+    values.
+    """
 
 
 class Contents(msgspec.Struct, frozen=True):

@@ -1,13 +1,14 @@
 """Exports and imports the files about a cluster that mesosctl keeps on the machine where it runs.
 
-These files are the inventory, the files that the inventory refers to, and the cluster's "state folder". The state
-folder holds SSH keys, known hosts, users and the audit log. It also holds the "vault", which has the cluster's
-certificates and passwords, and a copy of the "record" that the servers keep about their cluster. An "export" is a
-backup, or a file from `mesosctl state export`. Both contain all these files.
+These files are the inventory, the files that the inventory refers to, and the cluster's "state folder"
+(`ClusterState`). The state folder holds SSH keys, known hosts, users and the audit log. It also holds the "vault", with
+the cluster's certificates and passwords. And it holds a copy of the "record", the description of the cluster that is
+stored on the cluster's own servers.
 
-`collect` reads the files for an export. `plan_import` compares an export with this machine by content, and yields the
-files that are missing, damaged or older here. `apply` writes those files. An SSH key that has been replaced on either
-machine is never brought back.
+An "export" is a backup, or a file from `mesosctl state export`. Both contain all these files. `collect` reads the files
+for an export. `plan_import` compares an export with this machine by content, and yields the files that are missing,
+damaged or older here. `apply` writes those files. An SSH key that has been replaced on either machine is never brought
+back.
 
 For each file that people edit, a counter called its "revision" tells which machine has the newer version (see
 `revisions.py`).
@@ -66,8 +67,9 @@ OPERATOR_KEY = "operator's key"
 PERSONAL_KEY = "personal-key"
 """The id with which the user allows an import of personal SSH keys: `--accept personal-key`."""
 INVENTORY = "inventory"
-"""The key of the inventory in the list of revisions. It is fixed, because each machine may name the file
-differently.
+"""The key of the inventory in the list of revisions.
+
+The file's name cannot serve as the key, because each machine may name its inventory differently.
 """
 
 
@@ -80,7 +82,7 @@ class ImportedFile:
     what: str
     """A description of the change for the user."""
     keeps: bool = False
-    """Whether the import keeps a copy of the file's current content next to the new file."""
+    """Whether the file's current content is kept in a copy, next to the new file."""
 
 
 class ReferencedFiles(NamedTuple):
@@ -125,10 +127,10 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
 def find_state_folder(contents: Contents, inventory: Path | None = None) -> ClusterState:
     """Return the state folder on this machine that belongs to the cluster of an export.
 
-    Several clusters may have the same name, and each has its own folder. If `inventory` describes a cluster with the
-    export's name, and this machine already knows some of its hosts, return that cluster's folder. Otherwise find the
-    folder by the cluster id in the export's record. If the export has no record, find the folder by the export's list
-    of servers.
+    Several clusters may have the same name, and each has its own folder. The folder is chosen by the first of these
+    rules that applies. If `inventory` describes a cluster with the export's name, and this machine has already worked
+    with some of that cluster's hosts, that cluster's folder is used. If the export has a record, the folder is found by
+    the cluster id in the record. Otherwise the folder is found by the export's list of servers.
     """
     name = contents.cluster
     if inventory and inventory.exists():
@@ -150,8 +152,8 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
         return matching_folder
 
     # No folder has this cluster's id. Older versions of mesosctl stored no record, so a default folder without a record
-    # may well belong to this cluster. Use that folder. If it belongs to another cluster after all, the import will
-    # notice that the CA differs, and refuse. If the default folder has another cluster's record, take an unused folder.
+    # may well belong to this cluster. Use that folder. If the guess is wrong, the import will notice that the CA
+    # differs, and refuse. If the default folder has another cluster's record, take an unused folder instead.
     if not read_cached(default_folder):
         return default_folder
     return next(state for state in folders.generate_further_folders(name) if not read_known_routes(state))
@@ -162,14 +164,16 @@ def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
     state = find_state_folder(contents, inventory)
     with lock_state_folder(state):
         recorded = _read_recorded_revisions(state)
+        # Revision 0 is only a stand-in for a file without a recorded revision, and is not stored.
         known = {name: revision for name, revision in recorded.items() if revision.number}
         write_private(state.revisions, revisions.format_revisions(known | _find_newer_revisions(contents, recorded)))
 
 
 @contextmanager
 def lock_control_state(contents: Contents, inventory: Path) -> Iterator[None]:
-    """Lock the cluster's state folder against other mesosctl commands. Raises RefusedError if another command is
-    running.
+    """Lock the cluster's state folder against other mesosctl commands.
+
+    Raises RefusedError if another command is running.
     """
     # The lock only needs the cluster's name and folder, and there may be no valid inventory yet.
     placeholder = DeclaredCluster(
@@ -201,8 +205,8 @@ def classify_referenced_files(inventory: Path, loaded: Loaded) -> ReferencedFile
 def find_withheld_files(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
     """Return the files of an export that an import will not write, as a mapping from their names to local paths.
 
-    These files are personal SSH keys, which mesosctl exported up to version 0.5.0. The user can import them with
-    `--accept personal-key`, but even then no existing file in the user's ~/.ssh is replaced.
+    These files are personal SSH keys. Exports from mesosctl 0.5.0 and earlier may contain such keys. The user can
+    import them with `--accept personal-key`, but even then no existing file in the user's ~/.ssh is replaced.
     """
     files = {}
     for name, file in contents.files.items():
@@ -222,8 +226,9 @@ def find_missing_files(inventory: Path) -> list[Path]:
 
 
 def describe_export(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str]:
-    """Yield a line for each group of files that an export includes, and a line "not …" for each group that it leaves
-    out.
+    """Yield a line for each group of files that an export includes or leaves out.
+
+    The lines for files that are left out begin with "not".
     """
     yield f"the inventory {inventory}"
     if contents.files:
@@ -258,9 +263,7 @@ def list_registry_names(contents: Contents) -> list[str]:
 
 
 def list_user_names(contents: Contents) -> list[str]:
-    """Return the names of the active users in an export. The result is empty if the list of users is missing or
-    damaged.
-    """
+    """Return the names of the active users in an export, or none if the list of users is missing or damaged."""
     with suppress(KeyError, ValueError):
         listed = parse_users(contents.state[_STATE_LAYOUT.users.name].content)
         return sorted(user.name for user in listed if user.is_active)
@@ -321,8 +324,8 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
         write_private(state.imported, f"{os.path.realpath(inventory)}\n")
 
         for change in files:
-            # The operator's key is now shared with the machine that exported it. Note that, so that `mesosctl keys
-            # push` later gives this machine its own key.
+            # The imported operator's key is now shared with the machine that exported the key. Mark the key as
+            # "borrowed", so that `mesosctl keys push` later gives this machine its own key.
             if change.path == state.operator_public:
                 write_private(state.borrowed_key, change.file.content)
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -392,8 +395,8 @@ def _read_recorded_revisions(state: ClusterState) -> dict[str, Revision]:
 def _find_newer_revisions(contents: Contents, recorded: dict[str, Revision]) -> dict[str, Revision]:
     """Return the revisions in an export that this machine has not seen yet, by file name.
 
-    An old export may have no revision numbers. Its files then count as older than any revision that this machine has
-    recorded.
+    An export from an old mesosctl has no revision numbers. A file in such an export counts as newer only if this
+    machine has recorded no revision of that file.
     """
     has_revision_numbers = REVISIONS in contents.state
 
@@ -406,8 +409,9 @@ def _find_newer_revisions(contents: Contents, recorded: dict[str, Revision]) -> 
 
 
 def _compute_revisions(contents: Contents) -> dict[str, Revision]:
-    """Return the current revisions of an export's inventory, of the inventory's referenced files, and of
-    known_hosts.
+    """Return the current revisions of the files that people edit, as they are in an export.
+
+    These files are the inventory, the files that the inventory refers to, and known_hosts.
     """
     files = {INVENTORY: contents.inventory, **{f"./{name}": file for name, file in contents.files.items()}}
     files |= {name: file for name, file in contents.state.items() if name == _STATE_LAYOUT.known_hosts.name}
@@ -420,8 +424,9 @@ def _plan_edited_file(
 ) -> Iterator[ImportedFile]:
     """Yield the import of a file that people edit, if the local file is missing, older, damaged or empty.
 
-    `is_news` says whether the export has a revision that this machine has not seen. The flag is ignored if git tracks
-    the file, because changes then arrive through git, and the export may well be outdated.
+    `is_news` says whether the export has a newer revision, which this machine has not seen yet. `is_news` is ignored if
+    git tracks the file, because changes then arrive through git, and the export may well be outdated. `what` names the
+    file in the message for the user.
     """
     is_news = is_news and not is_in_git(path)
     if not path.exists():
@@ -459,8 +464,8 @@ def _read_intact_vault(state: ClusterState) -> Vault | None:
 def _plan_vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
     """Yield the imports of the vault and of the files that are derived from it, such as ca.pem.
 
-    The export's vault is first merged with this machine's vault. Raises RefusedError if the export's vault is damaged,
-    or if it has an unrelated CA and `may_replace` is false.
+    The export's vault is first merged with this machine's vault. Raises RefusedError if the export's vault is damaged.
+    Also raises if the two vaults have unrelated CAs, unless `may_replace` is true.
     """
     if state.secrets.name not in contents.state:
         return
@@ -504,6 +509,7 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
     nodes' key. `has_newer_hosts` says whether the export's known_hosts is newer than the local known_hosts.
     """
     exported_files = dict(contents.state)
+    # The SSH keys that have been replaced or revoked, according to this machine or the export.
     revoked = {
         extract_key(line)
         for line in _merge_lines(state.replaced_keys, _decode_file(exported_files, state.replaced_keys.name))
@@ -520,8 +526,8 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
             name: exported_files.pop(name) for name in list(exported_files) if name.partition(".")[0] == private.name
         }
         if private == state.operator_key and state.inventories.exists() and not private.exists():
-            # `state.inventories` exists once this machine has worked with the cluster. The machine has managed without
-            # an operator's key so far, so it does not need a colleague's key.
+            # `state.inventories` exists once this machine has worked with the cluster. Such a machine has been able to
+            # log in without an operator's key, so it does not need a colleague's key.
             continue
         yield from _plan_ssh_key(private, public, key_files, revoked, what)
 
@@ -552,7 +558,7 @@ def _plan_state_file(
 ) -> Iterator[ImportedFile]:
     """Yield the import of one file of the state folder, if the export has anything that the local file lacks.
 
-    A missing file is copied. If both machines have one of the files listed below, the two versions are merged. Any
+    A missing file is copied. The five kinds of files in the branches below are merged if both machines have them. Any
     other existing file belongs to an unfinished operation on this machine, such as a drain, and is not changed.
     """
     path, text = state.folder / name, file.content.decode(errors="replace")
@@ -598,13 +604,13 @@ def _plan_users_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
 
 
 def _plan_secret_keys_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
-    """Yield the merged file of the keys that encrypt the apps' secrets, if the export has a key that this machine
-    lacks.
-    """
+    """Yield the merged file of the keys that encrypt the apps' secrets, if this machine lacks an exported key."""
     present = path.read_bytes()
     ours = parse_keys(present)
     if (merged := merge_keys(ours, parse_keys(file.content))) != ours:
         what = "keys of the apps' secrets: added"
+        # `parse_keys` skips what it cannot read. If the parsed keys do not reproduce the file, the file is damaged, and
+        # a copy is kept.
         is_damaged = present != format_keys(ours).encode()
         yield ImportedFile(path, BackupFile(format_keys(merged).encode(), time.time()), what, keeps=is_damaged)
 

@@ -1,16 +1,17 @@
 """Adapts the Marathon instances in a backup to the cluster's present state, before a restore writes the instances.
 
-An instance is one copy of an app or pod, stored as a JSON record in Marathon's state. Since the backup was made, an
-instance's persistent volumes may have moved or been lost. Lost volumes must be created again and "filled" with the data
-from the backup, before any task starts on them.
+An instance is one copy of an app or pod, stored as a JSON record in Marathon's state. Its `goal` is "Running",
+"Stopped" or "Decommissioned" (being deleted). Since the backup was made, an instance's persistent volumes may have
+moved or been lost. Lost volumes must be created again and "filled" with the data from the backup, before any task
+starts on them.
 
-Such an instance is therefore written with a "hold": Marathon creates its volumes, but starts no task until the restore
-releases the hold. The hold's `reason` is a text that identifies the backup, so an interrupted restore can recognize its
-holds later.
+An instance that needs filling is therefore written with a "hold": Marathon creates its volumes, but starts no task
+until the restore releases the hold. The hold's `reason` is a text that identifies the backup, so an interrupted restore
+can recognize its holds later.
 
 In this module, `backup` is the state from the backup file, and `present` is the cluster's current state. `on_agents`
-lists the volumes and tasks that the agents report. `trees.can_stay` returns whether an instance's agent, task or
-volumes may still exist.
+lists the volumes and tasks that the agents report. `trees.can_stay` returns whether an instance can stay where its
+record places it, because its agent, task or volumes may still exist.
 """
 
 from __future__ import annotations
@@ -104,8 +105,8 @@ def find_instances_starting_empty(
 ) -> list[UnsavedInstance]:
     """Return the instances that will start with empty volumes after a partial backup is restored.
 
-    `unsaved` lists the instances whose volumes the backup lacks. Such an instance starts empty if its volumes no longer
-    exist in the cluster either. `restored` is the state that the restore writes.
+    `unsaved` lists the instances whose volumes the backup lacks. Such an instance starts empty if the cluster has lost
+    its volumes too. `restored` is the state that the restore writes.
     """
     known_agents = trees.list_agent_ids(present)
     ids_with_volumes = {
@@ -131,8 +132,8 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
     whose volumes are in the backup is put on hold for filling in three cases: its volumes are lost, an earlier restore
     left them unfilled, or `filling.replaced` lists the instance.
     """
-    # Instances belong to a framework id. So the present instances matter only if Marathon keeps its present id after
-    # the restore.
+    # Instances belong to Marathon's framework id in Mesos. If Marathon gets another id through the restore, its present
+    # instances are of no use.
     is_same_framework = trees.choose_framework_id(backup, present, on_agents) == trees.find_framework_id(present)
     present_instances = {id: instance for _, id, instance in trees.iter_instances(present)} if is_same_framework else {}
     known_agents = trees.list_agent_ids(present)
@@ -141,8 +142,8 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
     for path, id, stored in trees.iter_instances(backup):
         instance = _drop_fields(stored, *IN_PROGRESS_FIELDS)
         present_instance = present_instances.get(id, {})
-        # An interrupted restore may have left the present volumes unfilled. They are usable only if this backup can
-        # fill them.
+        # An interrupted restore may have left the present volumes unfilled. Such volumes are usable only if this backup
+        # has the data to fill them.
         is_unfilled = _get_hold_reason(present_instance).startswith(HOLD_REASON_PREFIX)
         is_usable = id in filling.saved or not is_unfilled
         if (
@@ -199,9 +200,10 @@ def _move_to_present_place(instance: Record, present_instance: Record) -> Record
 
 
 def _strip_placement(instance: Record, present_instance: Record) -> Record:
-    """Return the instance without its agent, volumes and tasks.
+    """Return the instance without its agent, volumes and tasks, so that Marathon places it anew.
 
-    The `incarnation` is a counter that is part of each task id. It is incremented so that task ids stay unique.
+    The `incarnation` is a counter that is part of each task id. The counter is raised above both the saved and the
+    present value, so that task ids stay unique.
     """
     return {
         **_drop_fields(instance, *PLACEMENT_FIELDS, *TASK_FIELDS),

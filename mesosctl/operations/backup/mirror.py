@@ -1,8 +1,8 @@
 """Takes a consistent snapshot of trees of ZooKeeper nodes for a backup, while Mesos and Marathon keep writing.
 
 Every node is read once, with a watch. After that, only the nodes whose watches have fired are read again. ZooKeeper
-sends a client the event for a change before any response that reflects a later state. So if no event is outstanding
-after a response, the copy equals the server's data at the time of that response.
+guarantees that a client gets the watch event for a change before any response that reflects a later state. So if no
+watch has fired by the time of the last response, the copy equals the server's data at that time.
 
 The snapshot is therefore complete as soon as the writers happen to be idle for one or two round trips, however large
 the trees are. The writers do not have to cooperate, and every version of ZooKeeper works.
@@ -26,8 +26,8 @@ MAX_OUTSTANDING_REQUESTS = 256
 _VALUE_NODE_PATH = re.compile(r".*/registry/[0-9a-f]{2}/[^/]+")
 """Matches the path of a node in which mesosctl's own Mesos or Marathon stores a value.
 
-Nearly all nodes are of this kind. Such nodes never have children, so skipping the request for their children saves half
-of all requests.
+Nearly all nodes are of this kind, and such nodes never have children. The mirror does not ask for their children, which
+saves half of all requests.
 """
 
 Request = tuple[Callable[[str], Any], str]
@@ -118,7 +118,8 @@ class Mirror:
             if stat.numChildren and _VALUE_NODE_PATH.fullmatch(path):
                 (names,) = send_requests([(get_children, path)], may_fail=(NoNodeError,))
             acl_response = responses.get((get_acls, path), ((), None))
-            # The node was created or deleted between the requests. The watch on its parent will report that change.
+            # A result of None means that the node did not exist for one of the requests, so it was created or deleted
+            # in between. The watch on its parent will report that change.
             if names is None or acl_response is None:
                 continue
 
@@ -140,8 +141,8 @@ class Mirror:
     def _take_changes(self) -> set[str]:
         """Return the paths of all watch events that arrived before the last response, and forget those events.
 
-        kazoo delivers events on its own thread, which may lag behind the responses. So the events are collected by a
-        callback that is queued on that thread, behind all events that have arrived.
+        kazoo delivers events on its own thread, which may lag behind the responses. So this method queues a callback on
+        that thread, and waits for the callback. By the time the callback runs, all earlier events have been delivered.
         """
         events: list[WatchedEvent] = []
         is_taken = threading.Event()

@@ -43,11 +43,12 @@ _EXPLANATIONS: dict[str, str] = {
 def may_stop(app: str, selection: Collection[str], unavailable_apps: Collection[str]) -> bool:
     """Return whether `app` may be stopped for the backup, although instances of `unavailable_apps` are down.
 
-    If any instance is down, the operator must have asked for the app explicitly. `selection`, the values of `--volume`,
-    must contain the id of the app or of a group above the app.
+    If any instance is down, the operator must have asked for the app explicitly. `selection` has the values of
+    `--volume`, and must contain the id of the app or of a group above the app.
 
-    A group that also contains an unavailable app does not count, because its apps may be the members of one database.
-    Selecting such a group is no conscious decision to risk the database: a nightly backup may always select it.
+    Naming a group is not enough if the group also contains an unavailable app, because the group's apps may be the
+    members of one database. For example, a nightly backup may always pass `--volume /db`. If `/db/node1` is down, that
+    does not mean that the operator wants to risk stopping `/db/node2`.
     """
     if not unavailable_apps:
         return True
@@ -73,7 +74,7 @@ def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
 def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:
     """Return the error that tells the operator what a written backup includes, what it lacks, and what to do.
 
-    `cause` is the error about an instance that did not start again after it was stopped, or None.
+    `cause` is set if an instance was stopped for the backup and did not start again.
     """
     unsaved = written.contents.unsaved
     saved_apps = sorted({volume.app for volume in written.contents.volumes})

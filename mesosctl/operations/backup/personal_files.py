@@ -41,9 +41,9 @@ def is_personal_key_in_state_folder(path: Path) -> bool:
 
     That is the case if the file is a link into ~/.ssh, or a copy of one of the `id_*` keys in ~/.ssh.
 
-    The reverse also occurs, and is harmless: a key of the cluster appears in ~/.ssh. On a master, ~/.ssh contains the
-    cluster's key for logging in to the other hosts (`NODE_KEY`). And users put links to the cluster's key into ~/.ssh.
-    Neither makes the key personal.
+    A key of the cluster can also appear in ~/.ssh without being personal, so two kinds of files there are ignored. The
+    first is a link that a user has made to the cluster's key. The second is `NODE_KEY`, the key that mesosctl installs
+    on the masters for logging in to the other hosts.
     """
     key = _read_private_key(path)
     if not key:
@@ -104,9 +104,7 @@ def _list_own_ssh_files() -> Iterator[Path]:
 
 
 def _read_private_key(path: Path) -> bytes:
-    """Return the private key in a file, with all white space removed. Return b"" if the file is unreadable or not a
-    key.
-    """
+    """Return the private key in a file without its white space, or b"" if the file is unreadable or not a key."""
     with suppress(OSError):
         if path.stat().st_size <= MAX_KEY_BYTES and _is_key(content := path.read_bytes()):
             return b"".join(content.split())

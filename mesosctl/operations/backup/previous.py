@@ -66,9 +66,7 @@ def list_kept_backups(path: Path) -> list[Path]:
 
 
 def _generate_kept_names(path: Path) -> Iterator[Path]:
-    """Yield possible names for the kept file, such as `backup.kept-20250131-020000`, and then the same with `.2`, `.3`
-    …
-    """
+    """Yield possible names for the kept file: first `backup.kept-20250131-020000`, then with `.2`, `.3` and so on."""
     name = path.name + KEPT_SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
     yield path.with_name(name)
     yield from (path.with_name(f"{name}.{number}") for number in itertools.count(2))
@@ -87,13 +85,14 @@ def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
 
-    # A whole kind, such as "apps", counts as missing if the new backup has none of the old names of that kind. Counting
-    # the apps would not work: one app that was started to test the new hosts does not make up for the lost apps.
+    # A kind of content, such as "apps", counts as missing if the new backup has none of the old backup's names of that
+    # kind. It is not enough that the new backup has some app: one app that was started to test the new hosts does not
+    # make up for the lost apps.
     before, after = _list_valuable_names(old), _list_valuable_names(new)
     missing = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
 
-    # For volumes, by contrast, a single missing one is reason enough. Compare their ids, because an app that was
-    # created again has the same name but a new, empty volume.
+    # Volumes are treated more strictly: one missing volume is a reason to keep the file. Compare the volumes' ids,
+    # because an app that was created again has the same name but a new, empty volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
         missing.append(f"volume data for {list_some(apps, 'in all')}")

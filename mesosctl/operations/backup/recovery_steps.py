@@ -44,15 +44,14 @@ def make_client_stop_steps() -> list[Step]:
 def plan_start(context: ClusterReader) -> PlannedRun:
     """Return the plan for starting all services.
 
-    A safety check normally refuses to start a cluster whose ZooKeeper has lost all its data. The plan skips that check.
+    A safety check normally refuses to start a cluster whose ZooKeeper has lost all its data. A recovery must start such
+    a cluster, so the plan skips that check with `context.accepting`.
     """
     return PlannedRun(context.accepting(*_list_checks_to_skip(context)), services.make_start_steps())
 
 
 def _list_checks_to_skip(context: ClusterReader) -> list[str]:
-    """Return the id of the safety check for lost ZooKeeper data if that check would fail, and otherwise an empty
-    list.
-    """
+    """Return the id of the safety check for lost ZooKeeper data, or an empty list if no data is lost."""
     return [disasters.LOST_DATA] if disasters.detect_lost_data(context.cluster, context.facts) else []
 
 
@@ -69,9 +68,10 @@ def start_zookeeper(context: ClusterWriter, failure_advice: str) -> ClusterWrite
 
 
 def _list_data_dir_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the directories and the `myid` file of a ZooKeeper server, which are lost together with its data.
+    """Return the data directories and the `myid` file that a ZooKeeper server must have.
 
-    `mesosctl bootstrap` repairs the rest of the server's configuration.
+    These are lost together with the server's data, so they must be created again before the server starts. `mesosctl
+    bootstrap` repairs the rest of the server's configuration.
     """
     declared = configuration.resources(cluster, host, facts)
     myid = [item for item in declared if isinstance(item, File) and item.path.endswith("/myid")]

@@ -69,8 +69,8 @@ class SavedApp:
     def definition(self) -> Spec:
         """The definition as a user would write it in a file.
 
-        A default upgrade strategy is left out, because Marathon would otherwise assume that the user has chosen it. The
-        labels that mesosctl adds are left out too.
+        The stored definition has an upgrade strategy even if the user never chose one. Such a default strategy is left
+        out, so that Marathon does not take it for the user's choice. The labels that mesosctl adds are left out too.
         """
         if isinstance(self.spec, Pod):
             document = pod_json(self.spec)
@@ -86,8 +86,9 @@ class SavedApp:
 def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str]) -> list[SavedApp]:
     """Return the backup's apps and pods that are in `selection`, which lists ids of apps, pods and groups.
 
-    `volumes` are the backup's saved volumes. Raises RefusedError if the backup is damaged, if it comes from the
-    original Marathon instead of mesosctl's own, or if a selected id matches nothing.
+    `volumes` are the backup's saved volumes. Raises RefusedError if the backup is damaged, or if a selected id matches
+    nothing. Also raises if the backup comes from the original Marathon, and not from the implementation that mesosctl
+    ships.
     """
     ids = sorted(trees.list_app_versions(data))
     # Only the Marathon that mesosctl ships has the ZooKeeper node `trees.REGISTRY`.
@@ -117,8 +118,9 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
 
 
 def list_groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
-    """Yield the definitions of the selected groups, parents first. Each has its dependencies, but no apps or
-    subgroups.
+    """Yield the definitions of the selected groups, parents first.
+
+    Each definition has the group's dependencies, but no apps or subgroups.
     """
     for key, record in sorted(trees.decode_records(data).items()):
         id = key.removeprefix(GROUP_KEY_PREFIX)
@@ -132,7 +134,8 @@ def keep_only_definitions(data: Data, kept: Collection[RunSpec]) -> Data:
     The definitions in `kept` replace the saved definitions.
     """
     records = trees.decode_records(data)
-    # None removes a record, so start by removing all of them.
+    # `with_records` deletes each record whose new value is None. Mark all records for deletion, and then put back those
+    # of the kept apps.
     changes: dict[str, Any] = dict.fromkeys(records)
     for spec in kept:
         key = _find_record_key(records, spec.id)
@@ -163,8 +166,8 @@ def _list_saved_instances(records: Mapping[str, Any], volumes: Sequence[SavedVol
 
     saved = []
     for (id, record), hostname in zip(stored.items(), hostnames, strict=True):
-        # If several instances share a host name, the app's definition sets that name, and it does not belong to one
-        # instance.
+        # Keep a host name only if it is the instance's own. A name that several instances share comes from the app's
+        # definition.
         is_own_name = hostnames.count(hostname) == 1
         saved.append(
             SavedInstance(

@@ -1,8 +1,9 @@
-"""The code that `mesosctl backup` and `mesosctl state export` share, to collect the contents and write the file.
+"""Collects the contents of a backup or an export, and writes the file.
 
-Both commands write an encrypted file with the inventory and this machine's other files about the cluster, such as its
-keys. A backup also has the cluster's data from ZooKeeper. `SaveFile` writes a file without persistent volumes. Saving
-volumes needs access to the hosts, so `volumes.py` writes those backups.
+`mesosctl backup` and `mesosctl state export` share this code. Both commands write an encrypted file with the inventory
+and this machine's other files about the cluster, such as its keys. A backup also has the cluster's data from ZooKeeper.
+`SaveFile` writes a file without persistent volumes. Saving volumes needs access to the hosts, so `volumes.py` writes
+those backups.
 """
 
 from __future__ import annotations
@@ -112,9 +113,9 @@ def check_target(file: Path) -> bool:
 def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
     """Return the cluster's data from ZooKeeper.
 
-    Unless this is a dry run, also update two local files from the cluster, so that the backup includes their latest
-    state: the list of users, and the keys that encrypt the apps' secrets. Raises RefusedError if a restore is
-    unfinished, or if ZooKeeper has lost its data.
+    Unless this is a dry run, also update two local files from the cluster: the list of users, and the keys that encrypt
+    the apps' secrets. The backup then includes their latest state. Raises RefusedError if a restore is unfinished, or
+    if ZooKeeper has lost its data.
     """
     # To log in to a secured cluster, this machine needs the "vault" with the certificates and passwords.
     require_vault(context.cluster)
