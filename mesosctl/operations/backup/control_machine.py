@@ -545,12 +545,14 @@ def _plan_ssh_key(
     `key_files` has the exported files of this key, by name. Nothing is yielded if the exported key has been revoked.
     """
     local_key = extract_key("\n".join(_read_lines(public)))
-    is_usable = private.name in key_files and extract_key(_decode_file(key_files, public.name).strip()) not in revoked
-    is_damaged = private.exists() and not _read_if_exists(private).rstrip().endswith(b"PRIVATE KEY-----")
-    needs_key = not private.exists() or is_damaged or local_key in revoked
-    if is_usable and needs_key:
+    is_exported_key_usable = (
+        private.name in key_files and extract_key(_decode_file(key_files, public.name).strip()) not in revoked
+    )
+    is_local_key_damaged = private.exists() and not _read_if_exists(private).rstrip().endswith(b"PRIVATE KEY-----")
+    needs_key = not private.exists() or is_local_key_damaged or local_key in revoked
+    if is_exported_key_usable and needs_key:
         for name, file in sorted(key_files.items()):
-            yield ImportedFile(private.parent / name, file, what, keeps=is_damaged and name == private.name)
+            yield ImportedFile(private.parent / name, file, what, keeps=is_local_key_damaged and name == private.name)
 
 
 def _plan_state_file(

@@ -145,10 +145,10 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
         # An interrupted restore may have left the present volumes unfilled. Such volumes are usable only if this backup
         # has the data to fill them.
         is_unfilled = _get_hold_reason(present_instance).startswith(HOLD_REASON_PREFIX)
-        is_usable = id in filling.saved or not is_unfilled
+        can_use_present_volumes = id in filling.saved or not is_unfilled
         if (
             _has_moved(instance, present_instance)
-            and is_usable
+            and can_use_present_volumes
             and trees.can_stay(present_instance, known_agents, on_agents)
         ):
             instance = _move_to_present_place(instance, present_instance)

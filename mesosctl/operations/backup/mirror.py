@@ -91,11 +91,11 @@ class Mirror:
 
     def _update(self, paths: set[str]) -> None:
         """Read these nodes into the copy, and drop the nodes that no longer exist. Note any new children as unread."""
-        read = self._read(sorted(paths))
+        fetched_nodes = self._read(sorted(paths))
         for path in paths:
             self._nodes.pop(path, None)
-        self._nodes |= read
-        self._unread = {child for node in read.values() for child in node.children if child not in self._nodes}
+        self._nodes |= fetched_nodes
+        self._unread = {child for node in fetched_nodes.values() for child in node.children if child not in self._nodes}
 
     def _read(self, paths: Sequence[str]) -> dict[str, _Node]:
         """Read these paths from the server, set watches on them, and return the nodes that exist.
