@@ -1,7 +1,7 @@
 """Assembles the HTTP routes of an agent: the executor API, the operator API, the JSON endpoints and the web UI.
 
-A "view" is the JSON that an endpoint returns, and a "permit" says what the caller of a request may see and do. As in
-Apache Mesos, the server later adds a copy of each route below `/slave(1)`.
+A "view" is the JSON that an endpoint returns. A "permit" says what the caller of a request may see and do. As in Apache
+Mesos, each route is also served with the prefix `/slave(1)`; the HTTP server adds those copies.
 """
 
 from __future__ import annotations
@@ -55,15 +55,15 @@ def make_routes(
 ) -> list[web.RouteDef]:
     """Return all routes of the agent, and create the objects that their handlers share.
 
-    The handlers of `/state`, `/containers`, `/monitor/statistics` and `/monitor/usage` are defined here, and the others
-    come from their own modules. `usage` reads the resource usage of containers. `extra_metrics` returns metrics from
-    outside the `Agent`, such as those of the containerizers.
+    The handlers of `/state`, `/containers`, `/monitor/statistics` and `/monitor/usage` are defined here. The other
+    handlers come from their own modules. `usage` reads the resource usage of containers. `extra_metrics` returns the
+    metrics that the `Agent` does not know, such as the containerizers' metrics.
     """
     started, running_since = clock.now(), clock.monotonic()
     shown_flags = flags.format_values()
-    # Concurrent requests share one reading of the usage. `shared_responses.answer(KEY, BUILD)` also builds only one
-    # response for concurrent requests with the same key. The keys below include `permit.visibility_key`, which is equal
-    # for callers who may see the same things.
+    # Concurrent requests share one reading of the usage. Likewise, `shared_responses.get_json(KEY, BUILD)` builds only
+    # one response for concurrent requests with the same key. If the response depends on the caller, the key includes
+    # `permit.visibility_key`. That value is equal for callers who may see the same things.
     shared_usage, shared_responses = SharedUsage(usage, clock), SharedResponses()
 
     async def collect_metrics() -> dict[str, float]:

@@ -1,8 +1,9 @@
 """Keeps track of whether the Docker engine is down, so that the agent gets no containers that it cannot start.
 
-The engine is pinged before each launch, and regularly while it is down. While the engine is up, the watch does not
-connect to it, but only checks that something listens on its socket. The reason is systemd's socket activation. If an
-operator has stopped `docker.service` but not `docker.socket`, every connection would start Docker again.
+The engine is pinged before each launch, and regularly while it is down. While the engine is up, the regular check does
+not connect to the engine. It only looks whether something listens on the engine's socket. The reason is systemd's
+socket activation: if an operator has stopped `docker.service` but not `docker.socket`, every connection would start
+Docker again.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _LISTENING = "00010000"
 
 
 class EngineWatch:
-    """Maintains `is_down`, and calls `on_change` whenever that changes."""
+    """Keeps the attribute `is_down` up to date, and calls `on_change` whenever its value changes."""
 
     def __init__(self, engine: Engine, socket: str) -> None:
         self._engine = engine
@@ -48,7 +49,7 @@ class EngineWatch:
             raise EngineDown(f"Docker is down on this agent: {problem}")
 
     async def _ping_engine(self) -> str:
-        """Ping the engine, and update `is_down`. Returns what is wrong, or "" if it has answered."""
+        """Ping the engine, and update `is_down`. Returns what is wrong, or "" if the engine has answered."""
         problem = ""
         try:
             async with asyncio.timeout(_ANSWER_SECONDS):
@@ -76,7 +77,7 @@ def _has_listener(socket: str) -> bool:
     except OSError:
         return False
 
-    # /var/run is usually a link to /run.
+    # Compare real paths, because /var/run is usually a link to /run.
     target = os.path.realpath(socket)
     paths = (row[7] for row in rows if len(row) == 8 and row[3] == _LISTENING)
     return any(os.path.realpath(path) == target for path in paths if os.path.basename(path) == os.path.basename(target))

@@ -48,7 +48,7 @@ SANDBOX_CA_FILE = ".mesos-ca.pem"
 
 
 class AgentAddress(msgspec.Struct, frozen=True):
-    """What an executor needs in order to reach its agent, and to authenticate to it."""
+    """What an executor needs in order to reach its agent, and to authenticate."""
 
     ip: str
     port: int
@@ -100,9 +100,9 @@ def make_executor_environment(
 
     `inherited` is the agent's own environment. Only its TLS settings are used here. Times are in seconds.
     """
-    # MESOS_SLAVE_PID is `NAME@ip:port`. If executors must authenticate, NAME contains a secret, and libmesos' driver
-    # registers with that secret. The command executor uses the HTTP API instead. Its NAME has no secret, because its
-    # task could read the variable.
+    # MESOS_SLAVE_PID has the form `NAME@ip:port`. If executors must authenticate, NAME contains a secret, which
+    # libmesos' driver uses to register. The built-in command executor does not need that secret, because it uses the
+    # HTTP API. It is not given the secret either, because its task could read the variable.
     agent_process_name = get_agent_process_name(None if executor.is_command else agent.tokens, executor.container_id)
     grace = executor.info.shutdown_grace_period
     grace_seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
@@ -132,16 +132,17 @@ def make_executor_environment(
             from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id
         )
 
-    # A framework's custom executor gets no TLS variables if it runs directly on the host. Its user may be unable to
-    # read the agent's key, and libmesos' driver would then refuse to start. Such an executor needs no TLS either,
-    # because the agent recognizes connections from its own executors (see `own_executors.py`).
+    # A framework's custom executor gets no TLS variables if it runs directly on the host. The executor's user may be
+    # unable to read the agent's key, and libmesos' driver would then refuse to start. Such an executor does not need
+    # TLS, because the agent recognizes connections from its own executors (see `own_executors.py`).
     may_use_tls = executor.is_built_in or runs_in_docker(executor.info.container)
     if may_use_tls and (tls_variables := executor_variables(inherited)):
         # `TLS_FILE_VARIABLE` names the file from which the executor can read the current TLS variables later.
         from_agent |= {**tls_variables, HOSTNAME_VARIABLE: agent.hostname, TLS_FILE_VARIABLE: agent.tls_file}
 
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}
-    if not executor.is_command:  # the command executor passes the command's variables to its task only
+    # For the command executor, the variables in CommandInfo are meant for the task, and not for the executor itself.
+    if not executor.is_command:
         environment = with_environment(
             environment, executor.info.command.environment if executor.info.command else None
         )
@@ -155,8 +156,8 @@ def get_tls_file_path(work_dir: str) -> str:
 def write_tls_file(work_dir: str, inherited: Mapping[str, str]) -> None:
     """Write the agent's current TLS variables to `TLS_FILE`. Raises OSError.
 
-    Running executors read this file when they reconnect to a restarted agent. Their own environment may be out of date,
-    because TLS may have been turned off, or the CAs replaced.
+    Running executors read this file when they reconnect to a restarted agent. The executors' own environment may be out
+    of date by then, because TLS may have been turned off, or the CAs replaced. `inherited` is the agent's environment.
     """
     path, variables = Path(get_tls_file_path(work_dir)), executor_variables(inherited)
     if not variables and not path.exists():
@@ -167,8 +168,8 @@ def write_tls_file(work_dir: str, inherited: Mapping[str, str]) -> None:
 def copy_cas_into_sandbox(environment: dict[str, str], executor: ExecutorRecord, sandbox: str) -> None:
     """Copy the agent's CA file into the sandbox of a custom executor in Docker, and point `environment` at the copy.
 
-    The executor needs the file to verify the agent, but cannot see the original from its container. Other executors are
-    left alone. `sandbox` is the sandbox's path inside the container. Raises OSError.
+    The executor needs the file to verify the agent, but the original is not visible inside the container. For any other
+    executor, this function does nothing. `sandbox` is the sandbox's path inside the container. Raises OSError.
     """
     ca_file = environment.get(CA_FILE)
     if ca_file and runs_in_docker(executor.info.container) and not executor.is_built_in:

@@ -28,7 +28,7 @@ from mesosctl.runtime.protocol.negotiation import request_media, response_media
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, TaskState, TaskStatus
 
 HEARTBEAT_SECONDS = 1800.0
-"""The same fixed interval as in Mesos. Heartbeats only keep the network from dropping an idle connection."""
+"""The interval between heartbeats, as in Mesos. They only keep the network from dropping an idle connection."""
 
 
 class ExecutorStream(Protocol):
@@ -58,12 +58,12 @@ class ExecutorStreams:
             self._streams[container_id].tell(event)
 
     def close(self, container_id: str) -> None:
-        """End the stream of a container that is gone."""
+        """Close the stream to a container's executor, if there is a stream."""
         if container_id in self._streams:
             self._streams[container_id].close()
 
     def forget_stream(self, container_id: str, stream: ExecutorStream) -> None:
-        """Forget a stream that the executor no longer reads, unless a newer one has already replaced it."""
+        """Forget a stream that the executor no longer reads, unless a newer stream has already replaced it."""
         if self._streams.get(container_id) is stream:
             del self._streams[container_id]
 

@@ -1,11 +1,12 @@
 """Downloads the URIs of a task's command into its sandbox, and caches the URIs that have `cache` set.
 
-The download itself is done by the "fetcher process" (`mesosctl.runtime.fetcher`), which runs as the task's user. Its
-instructions are a `Plan`, with an `Item` for each URI. The agent starts it through the fork server, a helper that
-starts processes quickly.
+The download itself is done by the "fetcher process" (`mesosctl.runtime.fetcher`), which runs as the task's user. That
+process gets its instructions as a `Plan`, with an `Item` for each URI. The agent starts the process through the fork
+server, a helper that starts processes quickly.
 
-The cache holds whole files, separately for each user, and is emptied when the agent starts. When the cache is full, the
-least recently used file is deleted first. A cached file that somebody has deleted or changed is downloaded again.
+The cache holds whole files, separately for each Unix user, and is emptied when the agent starts. When the cache is
+full, the least recently used file is deleted first. If somebody has deleted or changed a cached file, the file is
+downloaded again.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ log = logging.getLogger(__name__)
 
 _STDERR_TAIL_BYTES = 2000
 _EARLIER_CACHE = "/tmp/mesos/fetch"
-"""The default cache directory up to mesosctl 0.5. Files that were left there are deleted at the start."""
+"""The default cache directory up to mesosctl 0.5. Files that were left there are deleted when the agent starts."""
 Key = tuple[str, str]
 """Identifies a cached file by its Unix user and its URI. The user is "" for a task that runs as the agent's user."""
 
@@ -66,7 +67,7 @@ class _Entry:
     size: int = 0
     modified_ns: int = 0
     users: int = 0
-    """How many running fetches use this file. The file is not deleted unless this is 0."""
+    """A reference count: how many running fetches use this file. The file is deleted only if the count is 0."""
 
     def is_damaged(self) -> bool:
         """Whether the file has been deleted or changed since it was downloaded."""
@@ -95,7 +96,7 @@ class Fetcher:
         self._failed = self._succeeded = 0
 
     def start(self) -> None:
-        """Delete the cache of the previous agent."""
+        """Delete the files that the previous agent process has cached."""
         # `agent_key` is a hash of the work directory, which keeps the caches of several agents on one host apart.
         for cache in (self._directory, Path(_EARLIER_CACHE, agent_key(self._flags.work_dir))):
             with suppress(OSError):
@@ -135,8 +136,9 @@ class Fetcher:
     async def _plan_item(self, uri: CommandInfo.URI, destination: Destination, entries_in_use: list[_Entry]) -> Item:
         """Return the fetcher process's instructions for one URI.
 
-        If the URI has `cache` set, the file is first downloaded into the cache. Its cache entry is then added to
-        `entries_in_use`, and the caller must later decrement the entry's count `users`.
+        If the URI has `cache` set, the file is first downloaded into the cache. The cache entry's reference count
+        (`users`) is then incremented, and the entry is added to `entries_in_use`. The caller must decrement the count
+        later.
         """
         item = Item(uri.value, uri.extract, bool(uri.executable), uri.output_file)
         if not uri.cache:
@@ -164,7 +166,8 @@ class Fetcher:
 
         if entry := self._entries.get(key):
             self._entries.move_to_end(key)
-            # The future is shielded, so that cancelling this launch does not affect the others that wait for the file.
+            # The future is shielded, so that cancelling this launch does not affect other launches that wait for the
+            # file.
             return entry if await asyncio.shield(entry.ready) else None
 
         try:
@@ -190,7 +193,8 @@ class Fetcher:
             )
         finally:
             if not entry.ready.done():
-                # The download has failed or was cancelled. Wake those who wait for it, and let the next task try again.
+                # The download has failed or was cancelled. Wake the launches that wait for it, and let the next task
+                # try again.
                 entry.ready.set_result(False)
                 del self._entries[key]
         return entry if entry.ready.result() else None
@@ -200,7 +204,7 @@ class Fetcher:
         folder = self._directory / (user or "agent")
         if self._directory.parent != Path(self._flags.work_dir):
             # The cache is outside the work directory, perhaps in /tmp. A cleanup job may have deleted the cache
-            # directory, and another user may have created a directory with the same name.
+            # directory, and another user may have created a directory with the same name. So check the owner again.
             _make_own_directory(self._directory)
         if not folder.exists():
             folder.mkdir(parents=True, mode=0o700)
@@ -233,7 +237,10 @@ class Fetcher:
         return (self._directory,)
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Return the idle files, which the garbage collector may delete. Returns nothing for other kinds of garbage."""
+        """Return the idle cached files, which the garbage collector may delete.
+
+        The list is empty unless `kind` is CACHED_FILE.
+        """
 
         async def remove(key: Key, entry: _Entry) -> None:
             if self._is_idle(key, entry):
@@ -248,7 +255,7 @@ class Fetcher:
     async def _run_fetcher(self, destination: Destination, directory: str, items: Iterable[Item], name: str) -> None:
         """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails.
 
-        `name` distinguishes the process from the others that the fork server runs.
+        `name` must be unique, because the fork server uses it to identify the process.
         """
         flags = self._flags
         plan = Plan(directory, tuple(items), destination.user, flags.fetcher_stall_timeout, flags.frameworks_home)

@@ -4,8 +4,8 @@ The server is in `mesosctl.runtime.executor.fork_server`. The agent sends reques
 told when each process has started and when it has exited.
 
 The server is started when it is first needed, and again if it has died. Executors keep running when the server dies.
-The agent then "adopts" them, which means that it watches them by their pids. Only a parent can learn an exit status, so
-an adopted executor counts as failed whenever it exits.
+The agent then "adopts" them, which means that it watches them by their pids. Only a parent process can learn an exit
+status. So the exit of an adopted executor is always treated as a failure.
 """
 
 from __future__ import annotations
@@ -30,15 +30,13 @@ log = logging.getLogger(__name__)
 
 MODULE = "mesosctl.runtime.executor.fork_server"
 OLD_MODULE = "mesosctl.runtime.executor.nursery"
-"""The name that the fork server's module had in mesosctl 0.2.0. Executors that it started may still be running."""
+"""The name of the fork server's module in mesosctl 0.2.0. Executors with this name may still be running."""
 DOCKER_MODULE = "mesosctl.runtime.executor.docker"
 """The additional module that executors of docker containers need."""
 
 
 class ForkServer:
-    """The agent's handle on the fork server. It starts the server, requests processes, and tracks them by container
-    id.
-    """
+    """Starts the fork server, asks it for processes, and tracks those processes by container id."""
 
     def __init__(
         self, spawned: Callable[[str, int], None], exited: adopted.ExitCallback, preloaded: Sequence[str] = ()
@@ -108,7 +106,7 @@ class ForkServer:
             except BlockingIOError:
                 loop.add_writer(self._socket, self._send_requests)
                 return
-            # The server has died. `_read_messages` will notice that and clean up.
+            # The server has died. `_read_messages` will notice the closed socket, and clean up.
             except OSError as error:
                 log.error("Cannot request an executor: %s", error)
                 break
@@ -132,11 +130,12 @@ class ForkServer:
             self.destroy(name)
 
     def destroy(self, container_id: str) -> bool:
-        """Kill all processes of a container. Returns False if the fork server did not start it."""
+        """Kill all processes of a container. Returns False if the container was not requested from the fork server."""
         if container_id not in self._pids:
             return False
         if pid := self._pids[container_id]:
-            kill_tree(pid)  # the exit is then noticed and reported as usual
+            # The fork server then notices the exit, and reports it as usual.
+            kill_tree(pid)
         else:
             self._kill_after_spawn.add(container_id)
         return True
@@ -154,10 +153,10 @@ class ForkServer:
         self._requests.clear()
 
     def _read_messages(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
-        """Handle the messages that the fork server has sent. A closed socket means that the server has died.
+        """Handle the messages that the fork server has sent, or the server's death if the socket is closed.
 
-        In that case, the executors that are running are adopted. Executors that were requested but not started are
-        reported as exited.
+        After the server's death, the executors that are running are adopted. Executors that were requested but not
+        started are reported as exited.
         """
         while True:
             try:
@@ -194,8 +193,8 @@ class ForkServer:
     def _handle_exit(self, container_id: str, status: int) -> None:
         """Forget a process that has exited, and report its status.
 
-        The status goes to the call of `run` that waits for the process. For an executor, it goes to the callback
-        `exited`.
+        If a call of `run` is waiting for the process, that call gets the status. Otherwise the process is an executor,
+        and the callback `exited` gets the status.
         """
         del self._pids[container_id]
         self._kill_after_spawn.discard(container_id)

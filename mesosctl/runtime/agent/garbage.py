@@ -27,11 +27,9 @@ class Kind(IntEnum):
     CONTAINER_WITH_DATA = auto()
     """A finished Docker container whose anonymous volumes are not empty."""
     TRASH = auto()
-    """The data of a destroyed persistent volume. The agent keeps it in a trash for a while, so that it can be
-    restored.
-    """
+    """The data of a destroyed persistent volume. The agent keeps the data for a while, so that it can be restored."""
     WAITING_DATA = auto()
-    """Data in the trash that an operator has asked to restore. It waits there until its app gets a new volume."""
+    """Trash that an operator has asked to restore. The data stays in the trash until its app gets a new volume."""
 
 
 @dataclass(frozen=True)
@@ -40,11 +38,11 @@ class Garbage:
 
     kind: Kind
     name: str
-    """Identifies the item among those of its kind."""
+    """Identifies the item among the items of the same kind."""
     places: tuple[Path, ...]
     """A directory on each file system where the item takes up space."""
     remove: Callable[[], Awaitable[None]] | None
-    """Deletes the item, unless the item is needed again by then. Raises OSError.
+    """A function that deletes the item, unless the item is needed again by then. It raises OSError.
 
     None means that the owner cannot tell yet whether the item is needed.
     """
@@ -67,6 +65,4 @@ class Owner(Protocol):
         """Return the directories whose file systems the collector must watch. This is called often."""
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Return the items of one kind that could be deleted. List first what should be deleted first. Raises
-        OSError.
-        """
+        """Return the items of one kind that could be deleted, in the order in which to delete them. Raises OSError."""

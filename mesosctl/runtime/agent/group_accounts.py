@@ -1,7 +1,8 @@
 """Creates a Linux account for each Marathon group when the group's first task arrives on this host.
 
-The flag `--group_users` names an account that all groups share, called `shared` in this file. If that account is
-`mesos-task`, the group `/shop` gets the account `mesos-task-shop`.
+A Marathon group is a folder of apps, such as `/shop`. The flag `--group_users` names an account that all groups share.
+In this file, the parameter `shared` holds that name. If the shared account is `mesos-task`, the group `/shop` gets the
+account `mesos-task-shop`.
 
 The accounts cannot be created when the host is installed, because groups come and go through Marathon's API. Tasks need
 real accounts, since many programs, such as PostgreSQL, refuse to run under a uid without a name.
@@ -47,8 +48,8 @@ def _is_group_account(shared: str, user: str) -> bool:
 async def prepare_accounts(shared: str, users: Collection[str | None], volumes: Sequence[Path]) -> None:
     """Create any missing group accounts among `users`, the Unix users of one container. Raises OSError.
 
-    If the container uses group accounts and not the shared account, also keep other groups out of its persistent
-    `volumes`.
+    `volumes` are the container's persistent volumes. If the container uses group accounts and not the shared account,
+    the volumes are also closed to the accounts of other groups.
     """
     accounts = sorted(user for user in users if user and _is_group_account(shared, user))
     for user in accounts:
@@ -67,7 +68,8 @@ def _restrict_if_unclaimed(volume: Path, shared: str) -> None:
     """
     owner = volume.stat().st_uid
     belongs_to_shared_account = has_account(shared) and owner == ids_of(shared).uid and owner != 0
-    if belongs_to_shared_account or (owner == 0 and not any(volume.iterdir())):  # a new volume is root's, and empty
+    # A new volume belongs to root, and is empty.
+    if belongs_to_shared_account or (owner == 0 and not any(volume.iterdir())):
         remove_public_access(volume)
 
 

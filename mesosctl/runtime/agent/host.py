@@ -75,5 +75,9 @@ def _parse_range(text: str) -> Value.Range:
 
 
 def agent_key(work_dir: str) -> str:
-    """Return a short hash of a work directory. Agents on the same host use it to name their own subdirectories."""
+    """Return a short hash of an agent's work directory.
+
+    Several agents on one host may share a directory, such as a cache. Each agent names its subdirectory after this
+    hash.
+    """
     return hashlib.sha256(os.path.abspath(work_dir).encode()).hexdigest()[:8]

@@ -1,14 +1,14 @@
 """Stops all tasks of an agent gracefully when its host shuts down.
 
-Each step is timed from the previous one:
+The shutdown has four steps. Each delay is counted from the previous step:
 
     at once                  schedulers get TASK_KILLING, so that load balancers stop sending requests (the "notice")
-    after NOTICE_SECONDS     each task is killed as if by its scheduler, with its own grace period
+    after NOTICE_SECONDS     each task is killed in the normal way, with its own grace period
     after LIMIT_SECONDS      a task that is still in its grace period gets SIGKILL
     after KILL_SECONDS       any container that is left is destroyed, for example if a custom executor ignores kills
 
 The agent keeps its id, its reservations and its volumes. Status updates that are still unacknowledged at the end are
-stored on disk, and sent after the host has booted again. Like `core.py`, this module is synchronous and does no I/O.
+stored on disk, and sent after the host has booted again. This module is synchronous and does no I/O.
 
 An `Ending` is the reason and the message for a status that the agent creates itself.
 """
@@ -36,8 +36,8 @@ NOTICE_SECONDS = 2.0
 LIMIT_SECONDS = 300.0
 """The longest grace period that a task gets.
 
-If you change this, also change the user manual and the systemd unit mesos-tasks.service. That unit delays the host's
-shutdown, and must wait a little longer than this.
+If you change this limit, also change the user manual and the systemd unit mesos-tasks.service. That unit delays the
+host's shutdown, and must wait a little longer than this limit.
 """
 KILL_SECONDS = 10.0
 """The time for executors to report that they have sent SIGKILL.
@@ -109,7 +109,7 @@ class HostShutdown:
         self._clock.after(NOTICE_SECONDS + LIMIT_SECONDS + KILL_SECONDS, self._destroy_the_rest)
 
     def on_executor_subscribed(self, executor: ExecutorRecord) -> None:
-        """Kill an executor's tasks if the executor has missed the kills because it was disconnected.
+        """Kill the tasks of an executor that was disconnected when the agent sent the requests to kill them.
 
         That happens, for example, if the agent is restarted during the shutdown.
         """
@@ -139,6 +139,7 @@ class HostShutdown:
                     self._registry.end_task(framework, executor, task, TaskState.TASK_KILLING, _ANNOUNCED)
 
     def _end_notice(self) -> None:
+        """End the notice period, and tell the running executors to kill their tasks."""
         self._is_notice_over = True
         for _, executor in self._list_live_executors():
             if executor.state is ExecutorState.RUNNING:
@@ -153,9 +154,9 @@ class HostShutdown:
         if not executor.launched:
             self._shut_down(executor)
         elif executor.is_built_in and self._is_certificate_out_of_date():
-            # The executor gets the kills over its existing connection. But it needs a new connection to report the
-            # result, and will refuse the agent's out-of-date certificate. So do not wait for its report. Destroy it
-            # once its tasks have had time to stop.
+            # The executor receives the requests to kill over its existing connection. But it needs a new connection to
+            # report the result, and will refuse the agent's out-of-date certificate. So do not wait for a report.
+            # Destroy the container once the tasks have had time to stop.
             grace = max(grace_seconds(task.info.kill_policy) for task in executor.launched.values())
             self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unreported, executor))
 

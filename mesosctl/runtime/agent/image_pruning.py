@@ -1,16 +1,19 @@
 """Removes the Docker images that this agent pulled, once they have been unused for the time `--image_retention`.
 
-If a disk fills up, the garbage collector (`collector.py`) has images removed sooner. If the flag is not set, images are
-never removed.
+If that flag is not set, images are never removed. If it is set and a disk fills up, the garbage collector
+(`collector.py`) may ask this module to remove images sooner.
 
 The agent lists the images that it has pulled in a file, the "record". Only images in the record are ever removed. So if
-the record is lost or damaged, images are merely left in place. An image in the record is kept as long as
+the record is lost or damaged, images are merely left in place.
+
+Before it removes an image, the agent asks the frameworks that have used the image whether they still need it. Only some
+frameworks can be asked, such as mesosctl's Marathon (see `mesosctl.runtime.needed_images`).
+
+An image in the record is kept as long as
 
 - any container uses it, running or not, whoever created that container;
-- it has a tag that the agent did not pull, for example because an operator has loaded it from an offline bundle; or
-- a framework says that it needs the image, or does not answer the agent's question.
-
-Only frameworks that support this question are asked, such as our Marathon (see `mesosctl.runtime.needed_images`).
+- it has a tag that the agent did not pull, for example because an operator has loaded the image from a file; or
+- a framework says that it needs the image, or does not answer.
 """
 
 from __future__ import annotations
@@ -66,7 +69,10 @@ class PullRecord(msgspec.Struct):
     images: dict[str, PulledImage] = field(name="images", default_factory=dict)
     """The images that the agent has pulled, by the engine's image id."""
     frameworks: dict[str, str] = field(name="frameworks", default_factory=dict)
-    """The latest id of each framework that can be asked, by name. The id changes if a framework loses its state."""
+    """The latest id of each framework that can be asked, by the framework's name.
+
+    Frameworks are tracked by name, because a framework gets a new id if it loses its state.
+    """
 
 
 class ImagePruner:
@@ -106,8 +112,8 @@ class ImagePruner:
     async def use_image(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
         """Wrap this around the lookup or pull of the image `name` for a launch. Raises EngineError.
 
-        While the block runs, `prune` removes nothing. Afterwards the record notes that the image was used, under which
-        name, and which framework to ask about it.
+        While the block runs, `prune` removes nothing. Afterwards, the image's entry in the record is updated with the
+        time of this use, with `name`, and with the launching framework.
         """
         async with self._removing:  # wait for a removal in progress
             self._launches_in_progress += 1
@@ -145,6 +151,7 @@ class ImagePruner:
 
         image = await self._engine.inspect_image(name)
         records = self._record.images
+        # Leave the record alone if `name` used to refer to somebody else's image.
         if image is None or (replaced and replaced.id not in records):
             return
 
@@ -207,9 +214,9 @@ class ImagePruner:
     async def remove_early(self, id: str, wanted: Callable[[], set[str]]) -> None:
         """Remove an image that `find_dispensable` has returned, although it has not expired. Raises EngineError.
 
-        `wanted` returns the image names of the agent's current containers. The image is kept if it is one of those.
-        Unlike `prune`, this method does not pause for launches in progress, because their pulls may be waiting for the
-        space.
+        `wanted` returns the names of the images that the agent's current containers use. The image is kept if one of
+        those names refers to it. Unlike `prune`, this method removes the image even while launches are in progress,
+        because their pulls may be waiting for the disk space.
         """
         async with self._removing:
             images = [await self._engine.inspect_image(name) for name in wanted()]
@@ -225,8 +232,8 @@ class ImagePruner:
     async def _refresh_record(self) -> set[str]:
         """Update the record from the engine: forget images that are gone, and note which images are in use.
 
-        Returns the ids of the recorded images that are candidates for removal. No container uses them, and all their
-        tags were pulled by the agent.
+        Returns the ids of the recorded images that are candidates for removal. An image is a candidate if no container
+        uses it, and the agent has pulled all its tags.
         """
         records = self._record.images
         # Copy the ids before asking the engine. An image that is pulled meanwhile may be missing from the engine's
