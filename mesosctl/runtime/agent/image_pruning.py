@@ -146,13 +146,13 @@ class ImagePruner:
             return
 
         tags_before = {image.id: image.tags for image in await self._engine.list_images()}
-        replaced = await self._engine.inspect_image(name)
+        previous_image = await self._engine.inspect_image(name)
         yield
 
         image = await self._engine.inspect_image(name)
         records = self._record.images
         # Leave the record alone if `name` used to refer to somebody else's image.
-        if image is None or (replaced and replaced.id not in records):
+        if image is None or (previous_image and previous_image.id not in records):
             return
 
         id = image.id
