@@ -2,11 +2,12 @@
 
 This module only parses the options and prints the results. The work is done by *operations* in `operations/backup/` and
 `operations/recovery/`. An operation first returns a plan. After the user has confirmed the plan, the operation applies
-it and returns an outcome. The `View` classes here turn plan and outcome into text, and into the JSON of `--output`.
+the plan and returns an outcome. The `View` classes here turn plan and outcome into text, and into the JSON of
+`--output`.
 
 In this module, `archive` is the contents of a backup file. `archive.data` is the part that was copied from ZooKeeper,
 and the module `trees` reads apps, jobs and settings from that part. To *fill* a persistent volume is to write the
-backup's data into it.
+backup's data into the volume.
 """
 
 from __future__ import annotations
@@ -71,7 +72,10 @@ ACCEPTABLE_LOSSES = (
     "gained-rights",
     "split-data",
 )
-"""The ids that `restore --accept` takes. Each id names a kind of loss that makes the command refuse by default."""
+"""The ids that `restore --accept` takes.
+
+The command refuses a restore that would cause one of these kinds of loss, unless the user accepts the loss by its id.
+"""
 ALL_SELECTED_APPS = "*"
 """The value that `--replace-volume` has if it is given without an app. It stands for every app selected by `--app`."""
 ADVICE_AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
@@ -112,6 +116,7 @@ def backup(
     If one does not come back, or a host with volumes is down, the backup is partial and the exit code is 1. While such
     a host is down, only apps that --volume names are stopped.
     """
+    # The selection lists the apps and groups whose volumes are saved. The root group `/` contains all apps.
     selection = ("/", *apps) if all_volumes else apps
     if (no_stop or no_local_copy) and not selection:
         option = "--no-stop" if no_stop else "--no-local-copy"
@@ -124,6 +129,7 @@ def backup(
     # Fetch what was changed from other operators' machines, so that the saved keys and settings are current.
     session.catch_up()
     data = saving.fetch_cluster_data(session.context, dry_run=dry_run)
+    # Add this machine's files, such as the inventory and the keys. `local_lines` describe these files for the user.
     archive, local_lines = saving.collect(inventory, session.cluster, data)
     content_lines = [*_describe_cluster_data(data), *local_lines]
     ask_passphrase = partial(read_new_passphrase, passphrase)
@@ -161,8 +167,8 @@ class SaveVolumesView(SaveView[BackupPlan]):
     def document(self, plan: BackupPlan | None, outcome: BackupWritten | None) -> Fields:
         """Return the JSON document.
 
-        A partial backup ends with an error, so `outcome` is None. The backup file was written nevertheless, and the
-        document must describe it.
+        A backup is *partial* if it could not save all selected volumes. The command then ends with an error, so
+        `outcome` is None. The backup file was written nevertheless, and the document must describe that file.
         """
         return super().document(plan, outcome or self.operation.written)
 
@@ -170,18 +176,19 @@ class SaveVolumesView(SaveView[BackupPlan]):
 def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
     """Yield a line for each volume that will or will not be saved, and a line about the apps that will be stopped.
 
-    The lines continue the heading "FILE will contain", which is why some begin with "not".
+    The lines continue the heading "FILE will contain", which is why some lines begin with "not".
     """
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_describe_volume(volume)} on {volume.host}{warning}"
+    # `unsaved` lists instances whose volumes were selected but cannot be saved, for example because a host is down.
     for gap in describe_gaps(plan.contents.unsaved):
         yield click.style(f"not the volumes of {gap}", fg="yellow")
     yield from _describe_omitted_volumes(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
-    # `plan.interrupted` lists the apps that the backup will stop. `list_some` shortens a long list to the form `a, b, c
-    # … (120 in all)`.
+    # `plan.interrupted` lists the apps that the backup will stop. `list_some` shortens a long list, so that it reads
+    # "a, b, c … (120 in all)".
     if plan.interrupted:
         pause_length = describe_pause_length(plan.copies_locally)
         yield f"{list_some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length}"
@@ -193,8 +200,8 @@ def _describe_omitted_volumes(archive: Contents, explained: Sequence[str] = ()) 
     `explained` lists apps that the line should skip, because the caller has already printed why their volumes are
     missing.
     """
-    # mesosctl ships its own Marathon, and only that Marathon writes the znode `REGISTRY`. If another Marathon has
-    # stored the apps, their volumes cannot be listed, so print a general warning.
+    # mesosctl can only list the volumes of apps that its own implementation of Marathon has stored. That Marathon is
+    # recognized by the znode `REGISTRY`. If the apps come from any other Marathon, print a general warning.
     if archive.data and trees.REGISTRY not in archive.data.marathon and trees.list_app_versions(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in find_omitted_volumes(archive)}.difference(explained)):
@@ -282,7 +289,8 @@ def restore(
     saved_volumes = None
     if archive.volumes:
         streams = sealed.Streams(file, file_passphrase, len(archive.volumes))  # the encrypted data of each volume
-        # Marathon keeps each instance stopped until its volumes have been filled, and shows this text as the reason.
+        # During the restore, Marathon keeps each instance stopped until its volumes have been filled. Marathon shows
+        # this text as the reason. `archive.made` is the time of the backup.
         hold_reason = instances.format_hold_reason(archive.made)
         saved_volumes = SavedData(archive.volumes, streams, hold_reason, meter=show_transfer_progress)
 
@@ -304,7 +312,8 @@ def restore(
             apps_view = RestoreAppsView(session, file, archive)
             return session.perform(apps_operation, apps_view, yes=yes, dry_run=dry_run, accepted=accept)
 
-    # The old cluster's users and Docker registry logins are not restored. The plan only needs their names.
+    # The old cluster's users and Docker registry logins are not restored. The operation gets only their names, so that
+    # it can report what will be missing.
     logins = OldLogins(
         users=control_machine.list_user_names(archive), registries=control_machine.list_registry_names(archive)
     )
@@ -340,7 +349,8 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
             lines = [*_describe_volume_fates(plan.filled, plan, replaced)]
         else:
             # `plan.migration` is set if the backup comes from mesosctl's own implementation of Mesos, and this cluster
-            # runs another, such as Apache's. `plan.migration.data` is then the backup's data, adapted to this cluster.
+            # runs a different implementation, such as Apache's. `plan.migration.data` is the backup's data, adapted to
+            # this cluster.
             data = plan.migration.data if plan.migration else self.data
             lines = [
                 *_describe_cluster_data(data),
@@ -356,8 +366,10 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
 
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
-        """Return the JSON document: the backup's contents and, if there is a plan, what the restore changes or
-        loses.
+        """Return the JSON document: the backup's contents and, if there is a plan, the effects of the restore.
+
+        `plan.lost` has the current apps and settings that the restore will replace. `plan.losses` has the current tasks
+        that will be killed, and the volumes that will be released.
         """
         fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.count_running_tasks(self.data))}
 
@@ -383,6 +395,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         return fields
 
     def refused_plan(self, refusal: RefusedError) -> RestorePlan | None:
+        """If the restore was refused, return its plan, so that the JSON document can still show the plan."""
         return refusal.plan if isinstance(refusal, RestoreRefusal) else None
 
 
@@ -398,6 +411,7 @@ def _describe_cluster_data(data: Data) -> Iterator[str]:
         yield f"settings of the masters: {list_some(settings, 'in all')}"
     if others := trees.list_other_trees(data):
         yield f"other data in ZooKeeper: {list_some(others, 'in all')}"
+    # `data.foreign` lists znodes that the backup leaves out, because they belong to another ZooKeeper user.
     if data.foreign:
         yield f"not {list_some(data.foreign, 'in all')} in ZooKeeper, which belongs to another login"
 
@@ -405,8 +419,9 @@ def _describe_cluster_data(data: Data) -> Iterator[str]:
 def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
     """Return the end of a sentence that says what happens to an app's current data when a saved volume replaces it.
 
-    Normally the agent keeps the old data for a while in its *trash*. If the disk has no room for that, the data may be
-    deleted at once (`TOO_FULL_FOR_TRASH`). An agent without a trash moves the old data to another folder ("set aside").
+    Normally the agent keeps the old data for a while in a *trash* folder. If the disk has no room for the old data, the
+    agent may delete the data at once (`TOO_FULL_FOR_TRASH`). An agent that has no trash moves the old data to another
+    folder, which the message calls "set aside".
     """
     if not plan.has_trash:
         return "will be set aside"
@@ -416,9 +431,7 @@ def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
 
 
 def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
-    """Yield a line for each saved volume. It says whether the volume will be used, and what happens to existing
-    data.
-    """
+    """Yield a line for each saved volume, which says whether it will be used and what happens to existing data."""
     for volume in volumes:
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
@@ -440,10 +453,10 @@ def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, re
 
 
 def _describe_migration(migration: AdaptedBackup) -> Iterator[str]:
-    """Yield the lines about restoring into another kind of Mesos, such as Apache's.
+    """Yield the lines about restoring into another implementation of Mesos, such as Apache's.
 
-    Lost features and gained rights are not listed here. The user has to accept those with `--accept`, and the operation
-    itself prints everything that the user has accepted.
+    An app may lose features or gain rights on that other Mesos. Those changes are not listed here, because the user
+    must accept them with `--accept`, and the operation itself prints whatever the user has accepted.
     """
     if migration.suspended:
         yield f"{', '.join(migration.suspended)}: will be scaled to 0 until you apply a corrected definition"
@@ -456,8 +469,8 @@ def _describe_migration(migration: AdaptedBackup) -> Iterator[str]:
 
 def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     """Yield the lines that say what a full restore will do to the cluster's present data, tasks and services."""
-    # The backup also has the znodes of other programs. They are restored only if the cluster lacks them, and
-    # `plan.others` lists the missing ones.
+    # The backup also has znodes of programs other than Mesos and Marathon. Such a znode is restored only if the cluster
+    # lacks it, and `plan.others` lists these missing znodes. The rest stay unchanged.
     if kept := [name for name in trees.list_other_trees(data) if name not in plan.others]:
         yield f"of these, {list_some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:

@@ -1,7 +1,7 @@
-"""What the commands that write or read a backup file have in common.
+"""Options, passphrase handling and output for the commands that write or read a backup file.
 
-These commands are `backup`, `restore`, `state export` and `state import`. They share their options, the handling of the
-passphrase, and the output about a file's contents. A *document* is the data that `--output json` prints.
+These commands are `backup`, `restore`, `state export` and `state import`. In this module, a *document* is the data that
+`--output json` prints.
 """
 
 from __future__ import annotations
@@ -60,8 +60,9 @@ def read_new_passphrase(reference: str | None) -> Secret:
 def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     """Decrypt a backup file, and return its contents and its passphrase. `reference` is the value of `--passphrase`.
 
-    A note is printed if the backup is partial. Another note is printed if the file has replaced an older backup, and
-    that backup was kept under another name.
+    A note is printed if the backup is partial, meaning that the volumes of some instances could not be saved. Another
+    note is printed if an older backup of the same name still exists. When `backup` overwrites a file that may hold more
+    data than the new one, it keeps the old file under another name.
 
     Raise RefusedError if the file cannot be opened, and UsageError if no passphrase can be obtained.
     """
@@ -87,8 +88,8 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         "state": [*archive.state],
     }
 
-    # `archive.data` is the cluster's data from ZooKeeper, and the module `trees` reads it. A file from `backup` has
-    # that data, but a file from `state export` does not.
+    # `archive.data` is the cluster's data from ZooKeeper. A file from `backup` has that data, but a file from `state
+    # export` does not. The module `trees` reads apps, jobs and settings from the data.
     if archive.data:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import find_omitted_volumes
@@ -141,7 +142,8 @@ class SaveView(View[S, BackupWritten]):
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
         """Return the JSON fields that describe the file.
 
-        For `backup`, they include `pauses`: the times for which instances were stopped while their volumes were copied.
+        For `backup`, the fields include `pauses`, which tells how long each instance was stopped while its volumes were
+        copied.
         """
         if not plan:
             return {}
@@ -170,4 +172,5 @@ def _read_passphrase(reference: str | None, *, twice: bool) -> Secret:
         from mesosctl.settings.references import read_secret_reference
 
         return read_secret_reference(reference, option="--passphrase")
+    # The first argument of `Secret` records where the value came from.
     return Secret("asked", ask_secret("passphrase", twice=twice, fix="pass it with --passphrase env:NAME or file:PATH"))

@@ -5,12 +5,12 @@ has an `AppPlan` for each app, with these parts:
 
     saved        The app as it is in the backup. `saved.instances` are the instances whose volumes were saved.
     comeback     Set if the app is missing from the cluster, and will be created again.
-    obstacle     Set if that app cannot run, and will be created with 0 instances. It tells why.
+    obstacle     Set if a missing app cannot run, and will be created with 0 instances. The value is the reason.
     refill       Set if the backup's data will be written into the app's volumes.
-    loss         Set if the app has lost a volume since the backup, and will keep the empty replacement.
+    loss         Set if the app has lost a volume since the backup, and runs with an empty volume instead.
     unavailable  The instances whose volumes no agent reports. An instance's `site` tells where its volumes were.
 
-An agent keeps destroyed volumes for a while in its *trash*. `volume.entry` is a volume's id in the trash.
+An agent keeps destroyed volumes for a while in a *trash* folder. `volume.entry` is a volume's id in the trash.
 """
 
 from __future__ import annotations
@@ -79,9 +79,9 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _describe_plan(plan)
         )
 
-        # `plan.verdict` has the probable mistakes that Marathon has found in the app definitions. Show them as
-        # warnings, except `SPLIT_DATA`. The user has to accept `SPLIT_DATA` with --accept, and the operation itself
-        # prints whatever the user has accepted.
+        # `plan.verdict` has the probable mistakes that Marathon has found in the app definitions. Show the mistakes as
+        # warnings, except for the kind `SPLIT_DATA`. The user must accept that kind with --accept, and the operation
+        # already prints whatever the user has accepted.
         mistake_codes = {mistake.code for mistake in plan.verdict.mistakes}
         show_warnings(plan.verdict, mistake_codes - {Code.SPLIT_DATA})
 
@@ -137,6 +137,7 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
             yield from _describe_existing_app(app)
         if app.refill:
             yield from _describe_refill(app, app.refill)
+        # `plan.previous` has the current data of the volumes that will be overwritten.
         for previous in plan.previous:
             if previous.volume.app == app.saved.id:
                 yield _describe_previous_data(previous)
@@ -155,6 +156,8 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
 
     # `plan.endangered` lists volumes in the trash that may be deleted to make room for the restored data.
     yield from map(format_endangered_entry, plan.endangered)
+    # `plan.newer` lists unused volumes of these apps, in the trash or without an instance, that may be newer than the
+    # backup.
     for volume in plan.newer:
         next_step = _advise_on_newer_volume(volume, plan)
         line = f"{describe_volume(volume)} may have newer data, and will not be used; {next_step}"
@@ -170,10 +173,11 @@ def _advise_on_mismatched_secret(name: str) -> str:
 
 def _advise_on_newer_volume(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
     """Return advice on how to retrieve the data of a volume that may be newer than the backup."""
+    # The restore itself may push the volume out of the trash, so the data must be saved first.
     if any(endangered.entry == volume for endangered in plan.endangered):
         return "export it before you continue"
-    # `volume restore` works only for a volume in the trash, and cannot move data to another disk. `stays_restorable`
-    # tells whether the app will have a volume on the same disk.
+    # `volume restore` works only for a volume in the trash, and cannot move data to another disk. So the app must have
+    # a volume on the same disk after the restore, which `stays_restorable` checks.
     if volume.entry and plan.stays_restorable(volume):
         return f"to get them: mesosctl volume restore {volume.entry}"
     name = volume.entry or f"'{printable(volume.id)}'"
@@ -212,13 +216,12 @@ def _describe_existing_app(app: AppPlan) -> Iterator[str]:
 
 
 def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
-    """Yield the lines about filling an app's volumes: where each saved volume goes, and which instances are
-    affected.
-    """
+    """Yield the lines about filling an app's volumes: where each saved volume goes, and what happens to instances."""
     # Map each saved volume to the existing volume that it will overwrite. An app that is created again has no existing
     # volumes.
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
 
+    # `refill.lost` lists instances whose volumes no agent reports. These instances get new volumes.
     for site in (instance.site for instance in refill.lost if instance.site):
         fate = "will be given up, and another created; if that host returns, its task is killed and the volume released"
         yield click.style(f"{refill.app}: the volume on {printable(site.host)} {fate}", fg="red")
@@ -232,6 +235,8 @@ def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
             else:
                 yield f"{owner}: {_describe_saved_volume(volume)} will be filled before its instance starts"
 
+    # `refill.targets` are the existing instances that receive data. `refill.added` counts the instances that must be
+    # added because the backup has more instances than the app.
     if running := [target for target in refill.targets if not target.stopped]:
         yield f"{refill.app}: {plural(len(running), 'instance')} will be stopped until all volumes are filled"
     if refill.added and not app.comeback:
@@ -247,7 +252,10 @@ def _describe_saved_volume(volume: SavedVolume) -> str:
 
 
 def _describe_previous_data(previous: PreviousData) -> str:
-    """Return the line that says where a volume's current data will be kept once the backup's data has replaced it."""
+    """Return the line that says where a volume's current data will be kept once the backup's data has replaced it.
+
+    The data is moved to the folder `previous.place` if that is set, and otherwise to the trash.
+    """
     if previous.place:
         fate = f"will be set aside in {printable(previous.place)}"
     else:

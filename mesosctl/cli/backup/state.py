@@ -96,8 +96,9 @@ class StateImportView(View[StateImportPlan, StateImported]):
     def show_plan(self, plan: StateImportPlan, *, dry_run: bool) -> None:
         """Print which of the export's files will be skipped, and then list the files that will be written.
 
-        Two kinds of files are skipped. `plan.withheld` lists personal SSH keys. `plan.kept` lists files that exist on
-        this machine with other content, and must not be overwritten.
+        Two kinds of files are skipped. `plan.withheld` lists personal SSH keys. `plan.kept` lists files that this
+        machine already has with different content, and that must not be overwritten. `file.what` describes the change
+        to a file that will be written.
         """
         for name in plan.withheld:
             echo(
@@ -120,8 +121,8 @@ class StateImportView(View[StateImportPlan, StateImported]):
         missing = ", ".join(map(str, outcome.missing))
         first_step = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
         echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first_step}mesosctl plan {self.inventory}")
-        # mesosctl needs an SSH key to log in to the hosts. Tell the user if this machine now uses the key of the person
-        # who made the export.
+        # mesosctl needs an SSH key to log in to the hosts. If this machine had no key, the import has given it the key
+        # of the person who made the export. Tell the user about that.
         if plan.takes_operator_key:
             push = f"mesosctl keys push {self.inventory}"
             echo(f"This machine logs in with the SSH key of {self.archive.by}. To get its own: {push}")

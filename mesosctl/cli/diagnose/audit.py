@@ -1,12 +1,12 @@
-"""The command `mesosctl audit`, which shows who ran what on a cluster, when, with which result, and what it changed.
+"""The command `mesosctl audit`, which shows who did what on a cluster, when, and with which result.
 
 The command lists two kinds of entries. A *run* is one execution of a mesosctl command that can change hosts. Each run
-is recorded in the audit log of the machine that starts it, and also on the hosts. By default only this machine's runs
-are listed. With `--all`, the hosts are asked for everybody's runs.
+is recorded in the audit log of the machine that starts the run, and also on the hosts. By default only this machine's
+runs are listed. With `--all`, the hosts are asked for everybody's runs.
 
-A *request* is a call to the API of a master, an agent or Marathon. Only requests that changed something or were refused
-are logged, and they are read from the logs on the hosts. By default, requests are listed only if the cluster is secured
-and the output is a table.
+A *request* is a call to the API of a master, an agent or Marathon. These services log each request that changed
+something or was refused, and the command reads those logs from the hosts. By default, requests are listed only if the
+cluster is secured and the output is a table.
 """
 
 from __future__ import annotations
@@ -78,8 +78,7 @@ def audit(
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
     shows_requests_by_default = requests is None and is_table
-    # `logins.are_used` tells whether the cluster is secured and has user accounts. Only then are requests shown by
-    # default.
+    # Requests are shown by default only in a secured cluster with user accounts (`logins.are_used`).
     if needs_requests or (shows_requests_by_default and logins.are_used(cluster)):
         logged_requests, is_complete = _fetch_requests(inventory, options, last, login, required=needs_requests)
         entries = sort_by_time(logged_requests if login else [*entries, *logged_requests])
@@ -111,6 +110,7 @@ def _add_runs_from_hosts(local_entries: list[Entry], session: Session) -> tuple[
 
     Return the merged entries, and an exit code that shows whether any host could not be asked.
     """
+    # `session.run` opens connections to the hosts. Despite its name, it is unrelated to the runs in the log.
     with session.run("audit") as host_query:
         entries = merge_runs(local_entries, read_host_logs(host_query))
     code = choose_exit_code(host_query.report)
@@ -135,7 +135,8 @@ def _fetch_requests(
 ) -> tuple[list[Entry], bool]:
     """Return the requests that the hosts have logged, and whether all hosts have answered.
 
-    If the hosts cannot be asked at all, the error is raised if `required` is set. Otherwise only a warning is printed.
+    It may be impossible to ask the hosts at all. With `required`, that error is raised. Without it, the function prints
+    a warning and returns no requests.
     """
     try:
         with Session(inventory, options, uses_proxy=False).run("audit") as host_query:
@@ -158,9 +159,7 @@ def _report_failed_hosts(report: Report, consequence: str = "") -> None:
 
 
 def _show_run(record: Entry) -> None:
-    """Print all fields of one run. Then print each file, package or service that the run changed, and on which
-    hosts.
-    """
+    """Print all fields of one run, and then each changed file, package or service with its hosts."""
     for key, value in record.items():
         if key != "changes":
             echo(f"{key + ':':<14}{_format_value(value)}")

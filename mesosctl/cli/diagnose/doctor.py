@@ -1,14 +1,15 @@
 """The command `mesosctl doctor`, which reports why the cluster is not healthy.
 
 `inspection/doctor_run.py` examines the cluster, and this module prints the result. A *cause* is a fault that the
-operator has to fix, and an *effect* is its consequence for the cluster. A *probe* is a test: a short-lived task on an
-agent, or a request to an app's URL, DNS name or virtual IP address (VIP).
+operator has to fix, and an *effect* is the fault's consequence for the cluster. A *probe* is an active test. An agent
+probe launches a short-lived task on an agent. A client probe tries to reach an app by its URL, DNS name or virtual IP
+address (VIP). The results of the client probes are in `result.ways`.
 
 With `--output json`, the command prints the following. A class name stands for an object with the fields of that class.
 `cause` stands for the object that the function `as_cause` returns.
 
     {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
-     "probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause],
+     "probes": [AgentProbe], "clients": ClientProbeResults, "old_proxy_tasks": [OutdatedTask], "warnings": [cause],
      "overloaded": [OverloadedHost]}
 """
 
@@ -157,13 +158,12 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
 
 
 def _describe_client_probes(probes: ClientProbeResults) -> Iterator[str]:
-    """Yield up to two lines about successful probes: one for URLs, and one for DNS names and VIPs.
-
-    `probes` has the results of trying to reach apps as a client would.
-    """
+    """Yield up to two lines about successful client probes: one for URLs, and one for DNS names and VIPs."""
     if served := [probe for probe in probes.urls if not probe.fault]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
         yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"
+    # Names are tried from two kinds of clients on each agent: a plain command, and a container. The result `PASSED`
+    # means that both the name and the VIP worked. A probe can also pass without having tried a VIP.
     if passed := [probe for probe in probes.names if probe.has_passed]:
         commands = sum(probe.client == "command" for probe in passed)
         containers = sum(probe.client == "container" for probe in passed)

@@ -11,8 +11,9 @@ With `--output json`, `exec` prints:
     {"cluster": name, "service": name, "failures": {HOST: …},
      "entries": [{"time": seconds since 1970, "host": name, "text": text, "follows": bool}]}
 
-An entry's `follows` is true if its line continues the previous line. It has nothing to do with `--follow`. With that
-option, `logs` prints only the entries, one on each line.
+The field `follows` is true for a continuation line, such as a line of a stack trace.
+
+With the unrelated option `--follow`, `logs` prints each entry as a JSON object on its own line, and nothing else.
 """
 
 from __future__ import annotations
@@ -203,7 +204,7 @@ def _format_log_line(entry: LogLine) -> str:
 
 
 def _make_host_prefixes(session: Session) -> dict[str, str]:
-    """Return the prefix for each host's lines: its name, padded to a common width, in alternating colours."""
+    """Return the prefix for each host's lines: the host's name, padded to a common width, in alternating colours."""
     names = [host.name for host in session.limit.hosts]
     width = max(map(len, names))
     return {

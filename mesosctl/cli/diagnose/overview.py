@@ -59,8 +59,7 @@ def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
 def _show_nodes(listed: Sequence[AgentOverview]) -> None:
     if listed:
         heading = ("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED")
-        # If the table is too wide for the terminal, each row continues on a second line, which begins at the column
-        # `fold`.
+        # `fold` is the column that begins a second line if the table is too wide for the terminal.
         print_table([heading, *map(_node_row, listed)], fold=heading.index("CPUS"))
     else:
         echo("No agent is registered")
@@ -130,7 +129,9 @@ def _node_row(node: AgentOverview) -> tuple[str, ...]:
 
 
 def _task_row(task: TaskOverview) -> tuple[str, ...]:
-    """Return a task's row. A task without a Marathon app shows its framework's name in parentheses instead."""
+    """Return a task's row. For a task that belongs to no app, the first cell has the framework's name in
+    parentheses.
+    """
     health = "-" if task.healthy is None else "healthy" if task.healthy else "unhealthy"
     age = format_duration(server_time.now() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}

@@ -61,7 +61,7 @@ def _show(cluster: Cluster, status: ClusterStatus, *, watch: float | None) -> No
 
 
 def _document(cluster: Cluster, status: ClusterStatus) -> Fields:
-    # The open ports are derived from the inventory. `makes_status_misleading` tells whether the inventory is known to
-    # be wrong, and the ports are then not listed.
+    # The open ports are computed from the inventory, and not measured. So list none if the hosts have shown that the
+    # inventory is wrong. `makes_status_misleading` tests for that case.
     open_ports = [] if makes_status_misleading(status.out_of_date) else status_table.list_unprotected_ports(cluster)
     return {"cluster": cluster.name, "green": status.green, **status.to_document(), "open_ports": open_ports}
