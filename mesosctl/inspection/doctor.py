@@ -1,14 +1,15 @@
-"""Works out the causes that `mesosctl doctor` reports for an unhealthy cluster, each with evidence and a fix.
+"""Works out why a cluster is unhealthy, for `mesosctl doctor`.
 
-The input is what each host has reported about itself (`facts`), the findings of `mesosctl check`, and the result of
-`mesosctl status`. `doctor_run.py` collects that input, and adds the causes that need further requests.
+There are three inputs: what each host has reported about itself (`facts`), the problems that `mesosctl check` has found
+(`findings`), and the result of `mesosctl status` (`status`). `doctor_run.py` collects these inputs.
 
-A problem is not reported if it is only a symptom of another cause. For example, a service that fails on a full disk is
-not listed besides the disk. To filter out symptoms, many functions here get `explained_hosts`, the names of the hosts
-that already have a cause.
+The output is a list of "causes". A cause is a `Problem`, with evidence and a fix, that is not merely a symptom of
+another problem. For example, if a service fails because its disk is full, only the disk is a cause. To filter out
+symptoms, many functions here get `explained_hosts`, the names of the hosts that already have a cause.
 
 A "component" is a service of the cluster, such as ZooKeeper or Marathon. `status.healths` has the overall health of
-each component. `host.standings` has what each service on one host reports about itself, by role.
+each component. `status.hosts` has an entry for each host. In that entry, `host` is the host's name, and `standings` has
+the state that each of the host's services reports, by role.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ CHECK_TITLES = {
     "names": "names do not resolve",
     "proxy": "the proxy refuses the login",
 }
-"""The titles of those findings of `mesosctl check` that stop a running cluster from working, by the finding's id.
+"""The findings of `mesosctl check` that stop a running cluster from working. Each id maps to the title to show.
 
 The findings are reported in this order.
 """
@@ -72,7 +73,7 @@ DIAGNOSTIC_COMMANDS = {
 
 
 EXPIRES_SOON_TITLE = "certificate expires soon"
-"""The title of the only cause here that has not broken anything yet."""
+"""The title of the cause for a certificate that expires soon. Unlike other causes, it has not broken anything yet."""
 
 
 def diagnose(
@@ -85,7 +86,7 @@ def diagnose(
 ) -> list[Problem]:
     """Return the causes of a cluster's trouble. A cause that can lead to other causes is listed before them.
 
-    `findings` come from `mesosctl check`. `certificates` has the PEM certificate that each host has installed.
+    `findings` come from `mesosctl check`. `certificates` has the certificate that is installed on each host, as PEM.
     """
     now = now or datetime.now(UTC)
     # `status.disasters` is not empty if ZooKeeper has lost its data or its quorum.
@@ -106,8 +107,8 @@ def diagnose(
         *_check_zookeeper_paths(cluster, facts),
     ]
 
-    # Then come the failures of services, on the hosts that have no cause so far. They are skipped if ZooKeeper has lost
-    # its data or its quorum, because they would all be symptoms.
+    # Then come the failures of services, on the hosts that have no cause so far. These checks are skipped if ZooKeeper
+    # has lost its data or its quorum, because all such failures would be symptoms of that loss.
     if not status.disasters:
         causes += _check_services(status, find_faulty_hosts(causes))
         causes += _find_unregistered_agents(status, find_faulty_hosts(causes))
@@ -138,7 +139,7 @@ def describe_effects(status: ClusterStatus) -> list[str]:
 def fetch_installed_certificates(run: Run) -> dict[str, str]:
     """Return the certificate that is installed on each host, as PEM.
 
-    If a host has missed a renewal, its certificate differs from the copy on this machine.
+    The copy on this machine is not enough, because a host may have missed a renewal.
     """
     if not run.cluster.mesos.tls:
         return {}
@@ -169,7 +170,9 @@ def _find_emptied_zookeepers(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 
 
 def _find_outdated_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a cause for the hosts that still use secrets which a rotation has replaced."""
+    """Yield a cause for the hosts that have missed a rotation of the cluster's secrets, and still use the old
+    secrets.
+    """
     if hosts := authority.find_hosts_behind(cluster, facts):
         yield Problem(
             authority.RETIRED_SECRETS, hosts, authority.HOST_BEHIND_MESSAGE, BOOTSTRAP, title="outdated secrets"
@@ -177,7 +180,7 @@ def _find_outdated_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 
 
 def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
-    """Return the errors among the findings that `CHECK_TITLES` lists, in its order and with its titles."""
+    """Return the findings that are errors and are listed in `CHECK_TITLES`, with the order and titles of that table."""
     errors = [finding for finding in findings if finding.severity is Severity.ERROR]
     return (replace(error, title=title) for id, title in CHECK_TITLES.items() for error in errors if error.id == id)
 
@@ -185,7 +188,9 @@ def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
 def _select_host_problems(
     status: ClusterStatus, explained_hosts: set[str], check_errors: Iterable[Problem]
 ) -> Iterator[Problem]:
-    """Yield the problems that `status` found on each host, such as services that keep exiting. Symptoms are left out:
+    """Yield the problems that `mesosctl status` has found on each host, such as services that keep exiting.
+
+    Symptoms are left out:
 
     - On a host with a full or unmounted disk, only the disk's problem is reported.
     - For any other host in `explained_hosts`, nothing is reported.
@@ -198,15 +203,16 @@ def _select_host_problems(
             continue
 
         for problem in disk_problems or host.problems:
-            # Three problems are left to `work_causes.py`, which lists them last because they explain nothing else: a
-            # failed ACME order, stored data that a server has set aside as unusable, and a stopped Docker engine.
+            # Three kinds of problem cannot explain any other problem, so `work_causes.py` lists them at the end
+            # instead. They are a failed order of an ACME certificate, stored data that a server has set aside as
+            # unusable, and a stopped Docker engine.
             comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
             if not comes_last and (problem.symptom_of, host.host) not in failed_checks:
                 yield problem
 
 
 def _check_declared_certificates(cluster: Cluster, now: datetime) -> Iterator[Problem]:
-    """Yield the causes for the certificates that this machine would install: expired, expiring or invalid ones."""
+    """Yield a cause for each expired, expiring or invalid certificate among those that this machine would install."""
     if cluster.secure:
         yield from _check_vault(cluster, now)
     elif tls := cluster.mesos.tls:
@@ -219,8 +225,8 @@ def _check_declared_certificates(cluster: Cluster, now: datetime) -> Iterator[Pr
 def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """Yield the causes in the vault, which holds a secured cluster's certificates and passwords on this machine.
 
-    The causes are expiring certificates, an unfinished switch to a secured cluster, and an unfinished password
-    rotation.
+    Three things are reported: certificates that expire, an unfinished run of `mesosctl secure`, and an unfinished
+    rotation of the passwords.
     """
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
@@ -266,8 +272,9 @@ def _check_expiry(expiry: datetime, host: str, fix: str, now: datetime) -> Probl
 
 
 def _check_ensemble_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a cause for each ZooKeeper server that has split from the ensemble, or whose zoo.cfg lists wrong
-    servers.
+    """Yield a cause for each ZooKeeper server that is not in the ensemble that the inventory declares.
+
+    Either the server has split from the ensemble, or its zoo.cfg lists the wrong servers.
     """
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
     split = {name: refusal for refusal in zookeeper_split.find_refusals(cluster, facts) for name in refusal.hosts}
@@ -286,8 +293,8 @@ def _check_ensemble_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
 def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for each program whose path in ZooKeeper differs from the inventory.
 
-    Two kinds of paths are checked. A master or Marathon keeps its state under one path. An agent or Marathon also looks
-    for the masters under a path.
+    Two kinds of paths are checked. `zk_path` is where a master or Marathon keeps its own state. `masters_path` is where
+    an agent or Marathon looks for the masters.
     """
 
     def list_programs(role: Role) -> dict[str, ServiceConfiguration]:
@@ -298,7 +305,8 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
         return {name: program for name, program in programs.items() if program}
 
     title = "wrong path in ZooKeeper"
-    # `bootstrap` refuses to change such a path, unless `--accept` gives the id of the safety check.
+    # Changing `zk_path` loses the stored state. So `bootstrap` refuses that change, unless the operator passes
+    # `--accept` with the id of the safety check. The fix therefore quotes that id.
     for role, key, declared, check_id in (
         (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
         (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
@@ -316,8 +324,8 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
                     "zk-path", (name,), f"{role} uses {path}, the inventory declares {declared}", fix, title=title
                 )
 
-    # If a master uses a wrong path, it has been reported above. Do not also report the programs that follow that
-    # master.
+    # A master that uses a wrong path has been reported above. Do not also report the agents and Marathons that look for
+    # the masters at that same path.
     known_paths = {"", cluster.mesos.zk_path, *(program.zk_path for program in list_programs(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
         for name, program in list_programs(role).items():
@@ -358,7 +366,7 @@ def _check_services(status: ClusterStatus, explained_hosts: set[str]) -> Iterato
 
 
 def _check_component_health(cluster: Cluster, status: ClusterStatus, explained_hosts: set[str]) -> Iterator[Problem]:
-    """Yield a cause for each unhealthy component, unless the trouble is explained by a host or by another component."""
+    """Yield a cause for each unhealthy component, unless a cause on its hosts or in another component explains that."""
     unreachable = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
         # `component.probe` describes how `mesosctl status` queries the component and interprets the answers.
@@ -388,8 +396,9 @@ def _find_healthy_hosts(component: Component, status: ClusterStatus) -> set[str]
 
 
 def _only_misses_agents(cluster: Cluster, health: Health, explained_hosts: set[str]) -> bool:
-    """Whether `health` is about the masters, and their only trouble is missing agents whose hosts already have a
-    cause.
+    """Whether `health` describes masters that are only unhealthy because some agents are missing for a known reason.
+
+    The reason is known if the agent's host is in `explained_hosts`.
     """
     if not isinstance(health, MastersHealth):
         return False
@@ -401,7 +410,8 @@ def _only_misses_agents(cluster: Cluster, health: Health, explained_hosts: set[s
 def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
     """Yield a cause if a master has disconnected frameworks, so that nobody manages those frameworks' tasks.
 
-    A disconnected Marathon does not count if it is also unhealthy, because it is then reported as a cause of its own.
+    A disconnected Marathon does not count if it is also unhealthy, because an unhealthy Marathon is reported
+    separately.
     """
     masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
     address = masters.address if isinstance(masters, MastersHealth) else "MASTER"

@@ -1,7 +1,8 @@
-"""Runs `mesosctl doctor`: gathers the hosts' facts, queries the services, probes the agents, and lists the causes.
+"""Runs `mesosctl doctor`: gathers the hosts' facts, queries the services, tests the agents, and lists the causes.
 
-A *cause* is a problem that keeps the cluster from being healthy, with its evidence and a fix. `examine` is the entry
-point. It starts with the causes from `doctor.py`, and adds the causes that the other modules of this package find.
+A *cause* is a problem that keeps the cluster from being healthy, with its evidence and a fix. A *probe* is an active
+test, such as launching a task or requesting an app's URL. `examine` is the entry point. It starts with the causes from
+`doctor.py`, and adds the causes that the other modules of this package find.
 """
 
 from __future__ import annotations
@@ -73,9 +74,10 @@ class Examination:
 
 
 def examine(run: Run, *, probe: bool) -> Examination:
-    """Examine the cluster of a run, and return its status, the causes of its trouble, and warnings.
+    """Examine a cluster, and return its status, the causes of its trouble, and warnings.
 
-    With `probe`, this also launches a test task on each agent and requests the apps as a client would. Raises
+    `run` has the cluster, the SSH connections to its hosts, and the facts that are gathered from the hosts. With
+    `probe`, this function also launches a test task on each agent, and requests the apps as a client would. Raises
     KeyboardInterrupt if the run is interrupted while the facts and the status are gathered.
     """
     gather_deeply(run, prerequisites=False)
@@ -87,8 +89,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     if run.report.interrupted:
         raise KeyboardInterrupt
 
-    # Look for signs that this machine's inventory or secrets do not belong to these hosts. If the inventory is wrong,
-    # every other finding would be misleading, so only the mismatch is reported.
+    # Look for mismatches, which are signs that this machine's inventory or secrets do not belong to these hosts. If the
+    # inventory is wrong, every other result would be misleading, so only the mismatches are reported.
     mismatches = identity.find_refusals(cluster, run.facts)
     if mismatches and control_machine.makes_status_misleading(mismatches[0]):
         mismatch_causes = tuple(map(_convert_mismatch_to_cause, mismatches))
@@ -110,9 +112,9 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # The probes may find blocked ports that `diagnose` has reported too. Keep only the probes' more precise cause.
     causes = [cause for cause in causes if not work_causes.is_covered_by_probes(cause, cluster, run.facts, probes)]
 
-    # Add the remaining causes. `status.unlisted` has the registered agents that the inventory does not list. They are
-    # omitted if some host has changed its address. That host's agent is still registered under the old address, and
-    # would look unlisted.
+    # Add the remaining causes. `status.unlisted` has a problem for registered agents that the inventory does not list.
+    # Leave that problem out if some host has changed its address. That host's agent is still registered under the old
+    # address, and would wrongly look unlisted.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
     causes = [
         *map(_convert_mismatch_to_cause, mismatches),
@@ -138,11 +140,13 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Report persistent volumes that belong to a former Marathon, so that no app instance will get them again.
     orphans = orphaned_volumes.find_orphans(cluster, run.facts, status)
     causes += orphans.list_causes()
-    # Report stuck apps only if nothing else is broken, because they may be mere symptoms of any other cause.
+    # Report stuck apps only if nothing else is broken, because any other cause may be why the apps are stuck. A
+    # certificate that expires soon has not broken anything yet.
     if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
         causes += work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
 
-    # Report apps that a restore keeps stopped, blocked jobs, and other clusters that use this cluster's secrets.
+    # Report apps that are kept stopped for a restore of their volumes, blocked jobs, and other clusters that use this
+    # cluster's secrets.
     causes += work_causes.find_held_apps_and_jobs(status)
     causes += state_folder.find_clusters_sharing_secrets(cluster)
 
@@ -151,8 +155,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = largest_volumes.add_to_problems(causes, volume_lines)
     warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += empty_volumes.find_warnings(cluster, status)
-    # Warn about apps that depend on a single host. Do so only in a healthy cluster, because otherwise a server may not
-    # answer and agents may be missing.
+    # Warn about apps that depend on a single host. That needs answers from Marathon and the master, and a complete list
+    # of agents. So do it only if the status is "green", which means that `mesosctl status` finds nothing wrong.
     if status.green:
         warnings += spread.find_warnings(cluster)
 
@@ -168,9 +172,10 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
 
 def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
-    """Return the ids of the apps that are waiting because other tasks use the resources that they need.
+    """Return the ids of the apps that cannot start because other tasks occupy the resources.
 
-    Only the master can tell this, because Marathon sees nothing but offers of free resources.
+    Marathon cannot tell this case from agents that are simply too small, because it sees only offers of free resources.
+    So the master is asked too.
     """
     waiting = {app.id for app in status.troubled_apps if app.cause == "resources"}
     if not waiting:
@@ -199,15 +204,14 @@ def _convert_mismatch_to_cause(mismatch: Problem) -> Problem:
 
 
 def _run_agent_probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:
-    """Launch a test task on the agents, and return a result for each.
+    """Launch a test task on the agents, and return a result for each agent.
 
-    An agent whose host has a known fault is reported as not probed, because its probe would only wait and then repeat
-    that fault.
+    An agent whose host has a known fault is reported as not probed, because its probe would only time out.
     """
     faulty = find_faulty_hosts(causes)
     down = {host.host for host in status.hosts if host.failure}
     master_states = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
-    # Do not try the masters whose status shows that they do not lead. Some of them may be frozen, and never answer.
+    # Do not try the masters whose status shows that they do not lead. Such a master may be frozen, and never answer.
     non_leaders = {name for name, master in master_states.items() if master and not master.state.leads}
     masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | non_leaders]
     marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]

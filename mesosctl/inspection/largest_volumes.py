@@ -1,7 +1,7 @@
-"""Adds the largest persistent volumes to what `mesosctl doctor` reports about a disk that is filling up or full.
+"""Adds the largest persistent volumes to what `mesosctl doctor` reports about a "troubled" disk.
 
-`describe_troubled_disks` measures the volumes and makes a line of text for each such disk. `add_to_problems` appends
-each line to the report of that disk.
+A disk is troubled if it is filling up or full. `describe_troubled_disks` measures the volumes, and makes a line of text
+for each such disk. `add_to_problems` appends each line to the problem that reports that disk.
 """
 
 from __future__ import annotations
@@ -43,8 +43,8 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
     if not volumes:
         return {}
 
-    # Ask each host on which file system each volume lies. The path does not tell, because it may lead through links and
-    # mounts.
+    # Ask each host for the mount point of each volume. The volume's path does not reveal the mount point, because the
+    # path may lead through symbolic links.
     hosts_with_volumes = [run.cluster.host(name) for name in volumes]
     answers = ask(run, "volumes", lambda host: _build_mount_point_query(volumes[host.name]), hosts=hosts_with_volumes)
 
@@ -61,7 +61,7 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
 def add_to_problems(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
     """Return the problems, with the matching `lines` appended to their text.
 
-    One problem can cover many hosts. Only the lines of its first few hosts are appended.
+    One problem can cover many hosts. In that case only the lines for the first few hosts are appended.
     """
     extended = []
     for problem in problems:
@@ -92,8 +92,8 @@ def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredV
         return volumes
 
     with suppress(MesosctlError), closing(ClusterApis(run.cluster, via_ssh=True)) as apis:
-        # `trash()` is the client for the agents' volumes, both live and destroyed. `holdings` lists them for each
-        # agent.
+        # Despite its name, `trash()` is the client for all of the agents' volumes, not only destroyed volumes.
+        # `holdings` returns an entry for each agent, with that agent's volumes.
         for agent in apis.trash().holdings(agents, measure=True):
             if sizeable := [volume for volume in agent.volumes if (volume.used_bytes or 0) >= 2**20]:
                 volumes[agent.host] = sizeable
@@ -103,7 +103,8 @@ def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredV
 def _build_mount_point_query(volumes: Sequence[StoredVolume]) -> str:
     """Return the shell commands that report the index and the mount point of each volume.
 
-    The shell function `tell KEY VALUE` sends a value back to mesosctl.
+    `df` prints a heading and the mount point, and `sed` removes the heading. The shell function `tell KEY VALUE` sends
+    the result back to mesosctl.
     """
     return "".join(
         f'tell mount_point "{index} $(timeout 10 df --output=target -- {shlex.quote(volume.path)} 2>&1 | sed 1d)"\n'

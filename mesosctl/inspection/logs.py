@@ -33,12 +33,16 @@ SECONDS_PER_UNIT = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 FOLLOW_TIMEOUT = 365 * 86400.0
 """The time limit for following a log, in seconds. In practice the user interrupts it first."""
 LONGEST_AGE = 50 * 365 * 86400
-"""The largest age for `--since`, in seconds. It is older than any log, but still leads to a time after 1970."""
+"""The largest age for `--since`, in seconds.
+
+This limit reaches back before any log, but not before 1970, where timestamps would become negative.
+"""
 
 Since = datetime | timedelta
 """The value of `--since`: a point in time, or an age.
 
-Each host subtracts an age from its own clock, because its log's timestamps come from that clock too.
+An age is sent to the hosts as it is. Each host subtracts the age from its own clock, because the timestamps in the
+host's logs come from that clock too.
 """
 
 
@@ -86,8 +90,8 @@ class LogReader(PrintedValues):
     """Parses the output of logs.sh on one host, and calls `on_line` with a `LogLine` for each line of a log.
 
     The script prints each log line as `NONCE file TEXT` or `NONCE journal TEXT`. The nonce is a random word that marks
-    the script's own output. The base class collects the script's other values, such as `zone`. `mask` hides secrets in
-    a line.
+    the script's own output. The script also prints other values, such as the host's time zone under the key `zone`. The
+    base class collects those values. `mask` hides secrets in a line.
     """
 
     def __init__(self, host: str, nonce: str, mask: Callable[[str], str], on_line: Callable[[LogLine], None]) -> None:
@@ -110,7 +114,7 @@ class LogReader(PrintedValues):
             self._last_timestamps[key] = self._parse_file_time(match) if key == "file" else float(match[1])
             text = text[match.end() :]
         elif not self._last_timestamps[key]:
-            # This is the rest of an entry that began before the requested time.
+            # No timestamp has been seen yet. So this line is the rest of an entry whose beginning was not requested.
             return
         self._on_line(
             LogLine(time=self._last_timestamps[key], host=self._host, text=self._mask(text), follows=not match)

@@ -1,8 +1,8 @@
 """Improves the advice of `mesosctl doctor` for an agent that neither this machine nor the master can reach.
 
-A failed SSH connection alone may be due to the route from this machine. If the master has lost the agent too, the host
-itself is down or cut off. The operator then needs to know how to continue without the host, above all if apps have
-persistent volumes there.
+If only SSH fails, the fault may lie in the network between this machine and the host. If the master has lost the agent
+too, the host itself is down or cut off. The operator then needs to know how to continue without the host, especially if
+apps have persistent volumes on that host.
 
 A "cause" is a problem that `doctor` reports. A "resident" is an app instance that has persistent volumes.
 """
@@ -27,9 +27,9 @@ from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import MastersHealth
 
 _NO_ANSWER = ("unreachable", "timeout")
-"""The ways in which SSH fails for a host that is switched off.
+"""The kinds of SSH failure that occur when a host is switched off.
 
-A refused connection or a failed login is not among them, because it means that something answered.
+A refused connection and a failed login are not listed, because they show that something has answered.
 """
 
 
@@ -99,8 +99,9 @@ def _list_residents(cluster: Cluster, status: ClusterStatus, apis: ClusterApis) 
 def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has_volumes: bool) -> bool:
     """Whether the host's agent was once connected to the master, and is not connected now.
 
-    The agent was once connected if the master's `roster` of agents lists it, or if the host has volumes of apps. A host
-    that has never joined is not lost. Its address in the inventory may simply be wrong.
+    `roster` is the master's list of all agents that it knows. The agent was once connected if it is on that list, or if
+    apps have volumes on the host. A host that has never joined is not lost, because its address in the inventory may
+    simply be wrong.
     """
 
     def select_own(agents: Iterable[Agent]) -> list[Agent]:

@@ -1,10 +1,10 @@
 """Finds orphaned persistent volumes for `mesosctl doctor`.
 
-A Marathon that has lost its state registers with the master under a new framework id. The volumes that it created under
-the old id are then orphaned. Their data is intact, but no app instance will get them again.
+A Marathon that has lost its state registers with the master under a new framework id. The volumes that were created
+under the old id are then orphaned. Their data is intact, but no app instance will get these volumes again.
 
 If an instance is still waiting for such a volume, `doctor` reports a "cause", which makes the cluster count as
-unhealthy. Otherwise it only reports a warning.
+unhealthy. Otherwise `doctor` only reports a warning.
 """
 
 from __future__ import annotations
@@ -57,10 +57,10 @@ class OrphanedVolumes:
 
 
 def find_orphans(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
-    """Ask the agents that have volumes, and return the orphaned volumes.
+    """Return the orphaned volumes. Only the agents whose `facts` show volumes or reservations are asked.
 
-    Nothing is found while Marathon is unhealthy, because its framework id is then unknown. `doctor` reports the
-    unhealthy Marathon as a separate cause.
+    The result is empty while Marathon is unhealthy, because Marathon's current framework id is then unknown. `doctor`
+    reports the unhealthy Marathon as a separate cause.
     """
     marathons = status.healths.get("marathon")
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
@@ -71,8 +71,8 @@ def find_orphans(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterSt
         return OrphanedVolumes()
 
     with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        # `trash()` is the client for the agents' volumes, both live and destroyed. `holdings` lists them for each
-        # agent.
+        # Despite its name, `trash()` is the client for all of the agents' volumes, not only destroyed volumes.
+        # `holdings` returns an entry for each agent, with that agent's volumes.
         volumes = [volume for agent in apis.trash().holdings(agent_hosts) for volume in agent.volumes]
         if orphan_ids := find_orphaned_volumes(apis, volumes):
             awaited_ids = _find_awaited_ids(apis, volumes, status)
@@ -87,8 +87,8 @@ def find_orphans(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterSt
 def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
     """Return the ids of the volumes that Marathon's instances expect to use."""
     try:
-        # A "resident" is an instance with persistent volumes. Its `site` lists the volumes, and is None until they are
-        # created.
+        # A "resident" is an instance with persistent volumes. Its `site` says where the volumes are, and is None until
+        # the volumes have been created.
         sites = (resident.site for resident in Residents(apis.marathon).list())
         return {volume.id for site in sites if site for volume in site.volumes}
     except ResidentsUnsupported:

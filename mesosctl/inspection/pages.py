@@ -52,8 +52,8 @@ class WebUiTunnel:
 def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[WebUiTunnel]:
     """Return a tunnel for each web UI that this machine cannot reach directly.
 
-    The tunnels lead to the leaders. A master that does not lead would redirect the browser to an address outside the
-    tunnel. A Marathon that does not lead would send no events.
+    The tunnels lead to the leading master and the leading Marathon. Any other master would redirect the browser to an
+    address outside the tunnel. Any other Marathon would not send the events that keep its web UI up to date.
     """
     marathon = _get_leader(cluster, status.healths.get("marathon"))
     master = _get_leader(cluster, status.healths.get("masters"))
@@ -67,8 +67,8 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[WebUiTunnel]:
         tunnels.append(WebUiTunnel(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
     if marathon and routes.find_way(marathon) is not Way.DIRECT:
-        # Prefer to go through the leading master's host, so that one SSH login serves both tunnels. That works only if
-        # the host also runs a Marathon, because only then does the firewall let it connect to the leading Marathon.
+        # Prefer to go through the leading master's host, so that one SSH login serves both tunnels. That host must also
+        # run a Marathon. Otherwise the firewall does not let the host connect to the leading Marathon.
         via = master if master and master.has(Role.MARATHON) else marathon
         add_tunnel("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
     if master and routes.find_way(master) is not Way.DIRECT:
@@ -87,8 +87,9 @@ def _get_leader(cluster: Cluster, health: object) -> Host | None:
 def _choose_local_port(remote: int, *, taken: Container[int]) -> int:
     """Return a free local port for a tunnel, as close to the remote port as possible.
 
-    The port must not be in use by another program, such as `mesosctl dev`. Otherwise ssh would continue without the
-    tunnel, and the browser would send the cluster's password to that other program.
+    `taken` has the ports that were chosen for other tunnels. The port must also not be in use by another program, such
+    as `mesosctl dev`. If it were, ssh would continue without the tunnel, and the browser would send the cluster's
+    password to that other program.
     """
     preferred = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + PRIVILEGED_PORT_OFFSET
     candidates = range(preferred, LAST_PORT + 1)

@@ -1,10 +1,11 @@
-"""Probes with which `mesosctl doctor` and `mesosctl verify` use a cluster as its clients do.
+"""Probes that test whether clients can reach a cluster's apps, for `mesosctl doctor` and `mesosctl verify`.
 
-The *names* probe resolves a DNS name and connects to a virtual IP (VIP). It does so for two kinds of clients: a task
-that runs directly on the host (`command`), and a `container`. The *URL* probe requests each app's URL from a host of
-the ingress, the cluster's HTTP load balancer.
+The *names* probe resolves a DNS name and connects to a virtual IP (VIP). It imitates two kinds of clients: a task that
+runs directly on the host (`command`), and a task in a container (`container`). The *URL* probe runs on a host of the
+ingress, which is the cluster's HTTP load balancer, and requests each app's URL.
 
-Each probe has two functions. One builds a shell program for a host, and the other parses that program's output.
+For each probe, a `build_` function returns a shell program for a host, and a `parse_` function parses that program's
+output.
 """
 
 from __future__ import annotations
@@ -28,12 +29,13 @@ _URLS_SECONDS = 45
 
 
 class NameResult(StrEnum):
-    """The outcome of the names probe for one kind of client. `_NAME_FAILURES` describes those that are failures."""
+    """The outcome of the names probe for one kind of client. `_NAME_FAILURES` describes the failures."""
 
     PASSED = "passed"
     PASSED_WITHOUT_VIP = "passed-without-vip"
-    """The name resolved. No VIP was tried, because the cluster has none or the host was set up by mesosctl before
-    0.4.
+    """The name resolved, and no VIP was tried.
+
+    Either the cluster has no VIPs, or the host was set up by a version of mesosctl before 0.4.
     """
     NO_CONTAINER = "no-container"
     """Nothing was tested, because no container with a bridged network is running. This is not a failure."""
@@ -120,8 +122,9 @@ def parse_name_results(host: str, printed: str) -> list[NameProbe]:
 def build_urls_program() -> str:
     """Return the shell program of the URL probe, which prints JSON.
 
-    The program runs the installed ingress controller with the option `--probe`. Controllers before release 0.4 do not
-    know that option, and exit with status 2. In that case the program prints an empty result.
+    The probe itself is part of mesosctl's ingress service, which is already installed on the host. The shell program
+    starts that service's executable with the option `--probe`. Before mesosctl 0.4, the executable does not know that
+    option, and exits with status 2. For that status only, the shell program prints the empty result `{}`.
     """
     return (
         f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE_COMMAND)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
@@ -131,6 +134,7 @@ def build_urls_program() -> str:
 def parse_url_results(host: str, printed: str) -> list[UrlProbe]:
     """Parse the output of the URL probe. Output that is not JSON becomes a single failure for all apps."""
     try:
+        # The key `names` has a result for each URL. It is unrelated to the names probe.
         results = json.loads(printed).get("names", ())
     except ValueError:
         message = "the probe has ended without a result"

@@ -1,8 +1,8 @@
-"""Makes the network connections that the agent probes (`agent_probes.py`) need, over SSH.
+"""Makes the network connections for the agent probes (`agent_probes.py`), over SSH.
 
-A probe launches a test task on an agent. This module logs in only to the masters and to Marathon's hosts. Requests to
-masters and agents are tunnelled through a master. The connections to the test tasks are tried from Marathon's hosts,
-because Marathon must be able to reach tasks for its health checks.
+A probe launches a test task on an agent. mesosctl logs in only to the masters and to Marathon's hosts for this.
+Requests to masters and agents are tunnelled through a master. The connections to the test tasks are tried from
+Marathon's hosts, because Marathon must be able to reach tasks for its health checks.
 """
 
 from __future__ import annotations
@@ -23,6 +23,9 @@ from mesosctl.transport.tunnel import Forwarder
 
 _AT_ONCE = 128
 """How many connections a host tries at the same time."""
+# bash opens a TCP connection when a file is redirected to /dev/tcp/ADDRESS/PORT. Exit status 0 means success, and 124
+# means that `timeout` has ended the attempt. For any other status, the reason is the end of bash's error message, such
+# as "Connection refused". `tell KEY VALUE` sends a value back to mesosctl.
 _KNOCK = f"""\
 knock() {{
 	_said=$(LC_ALL=C timeout {CONNECT_SECONDS:g} bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
@@ -45,10 +48,10 @@ class SshRoute:
         self._forwarder = Forwarder(cluster)
         self._routes = Routes(cluster)
         self._via: Host | None = None
-        """The master that serves as the tunnel's entrance.
+        """The master that the tunnel goes through.
 
-        It is the master that was last passed to `dial`. The probe tries the masters in turn until it finds the leader,
-        so this ends up being the leader.
+        This is the master that was last passed to `dial`. The probe tries the masters in turn until it finds the
+        leader, so in the end this is the leader.
         """
         self._direct = False
         """Whether tunnelling has failed, so that all further connections are made directly."""
@@ -57,8 +60,8 @@ class SshRoute:
         """Return a socket to a master or an agent, tunnelled through the master that was dialled last.
 
         If the tunnel cannot even connect to that master's own address, the master's sshd probably forbids forwarding.
-        This connection and all later ones are then made directly. That fallback is not used for a loopback address,
-        which would lead to this machine instead of the master's host.
+        This connection and all later connections are then made directly. There is no such fallback for a loopback
+        address, because a direct connection would reach this machine instead of the master's host.
         """
         if port == self._master_port and host in self._masters:
             self._via = self._masters[host]
@@ -81,7 +84,7 @@ class SshRoute:
             for number, (address, port) in enumerate(targets, 1)
         ]
 
-        # The shell function `tell KEY VALUE` prints a line that begins with the random nonce. `answer` collects those
+        # `tell`, which `TELL` defines, begins each of its lines with a random word, the nonce. `answer` collects those
         # lines, and ignores any other output.
         nonce = secrets.token_hex(8)
         answer = PrintedValues(nonce)

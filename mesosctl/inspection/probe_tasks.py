@@ -1,7 +1,7 @@
-"""A minimal Mesos scheduler that launches one test task on each agent, for the probes in `agent_probes.py`.
+"""A minimal Mesos scheduler that launches one test task on each agent, to check that the agents work.
 
-The task, `probe_task.sh`, only listens on a port. It uses resources that the master offers, so it never displaces
-another task.
+`agent_probes.py` uses this scheduler for `mesosctl doctor` and `mesosctl verify`. The task, `probe_task.sh`, only
+listens on a port. It uses free resources that the master offers, so it never displaces another task.
 """
 
 from __future__ import annotations
@@ -22,14 +22,15 @@ Json = dict[str, Any]
 NAME = "mesosctl-probe"
 """The framework's name, and the prefix of its task ids.
 
-mesosctl's own Mesos recognizes this name, and keeps the probes out of its history of finished tasks.
+mesosctl's own implementation of Mesos recognizes this name, and keeps the test tasks out of its history of finished
+tasks.
 """
 NEEDS = {"cpus": 0.01, "mem": 32.0}
 """The resources of one task, besides a port."""
 OFFER_SECONDS = 5.0
 """How long to wait for offers."""
 LAUNCH_SECONDS = 30.0
-"""How much longer to wait for the launched tasks to run."""
+"""How long to wait for the launched tasks to run, in addition to `OFFER_SECONDS`."""
 _STARTING = ("TASK_STAGING", "TASK_STARTING")
 _BLAMELESS_REASONS = ("REASON_TASK_UNAUTHORIZED", "REASON_INVALID_OFFERS")
 """Reasons for a task's failure that are not the agent's fault."""
@@ -56,11 +57,11 @@ class ProbeTask:
 
 
 def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: Executor) -> None:
-    """Launch the tasks, and wait until each is running, has failed or is skipped. `tasks` is keyed by agent id.
+    """Launch the tasks, and wait until each task is running, has failed or is skipped. `tasks` is keyed by agent id.
 
     The results are stored in the tasks. A task is skipped if it gets no suitable offer in time. A task has failed if it
-    is launched and does not start in time. Calls to the master are made in `pool`. Raises MesosctlError if the
-    framework itself fails.
+    is launched and does not start in time. Calls to the master run in the threads of `pool`. Raises MesosctlError if
+    the framework itself fails.
     """
     calls: list[Future[None]] = []
     began = time.monotonic()
@@ -78,7 +79,7 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
                 task.skipped = "the master offers none of its unreserved resources"
         else:
             for call in calls:
-                # Raise the error of a failed call, so that the agent is not blamed for it.
+                # If a call to the master has failed, the agent is not to blame. Raise that call's error instead.
                 call.result()
             for task in pending:
                 task.failure = f"the task was not running after {LAUNCH_SECONDS:g} s"
@@ -138,7 +139,7 @@ def _build_task_info(task: ProbeTask, offer: Json) -> Json | None:
     if not ranges or any(name not in free or free[name]["scalar"]["value"] < need for name, need in NEEDS.items()):
         return None
 
-    # Take the highest port, because apps that ask for a specific port seldom choose that one.
+    # Take the highest port, because apps seldom ask for that port specifically.
     task.port = max(int(port_range["end"]) for port_range in ranges)
     resources = [{**free[name], "scalar": {"value": need}} for name, need in NEEDS.items()]
     resources.append({**free["ports"], "ranges": {"range": [{"begin": task.port, "end": task.port}]}})

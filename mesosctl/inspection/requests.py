@@ -22,12 +22,12 @@ ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 FIELDS = ("time", "service", "login", "address", "action", "object", "result")
 """The fields of an audit line that are kept."""
 _OLDER_LOGS = 9
-"""How many rotated log files are read besides the current one."""
+"""How many rotated log files are read besides the current file."""
 _LINE = r"^[0-9-]* [0-9:,]* I access: audit {"
 """The grep pattern of an audit line.
 
-It is anchored at the start of the line. Other log messages quote text from clients and tasks, and such text could
-imitate an audit line.
+The pattern is anchored at the start of the line. Other log messages quote text from clients and tasks, and such text
+could otherwise pass for an audit line.
 """
 
 
@@ -40,6 +40,7 @@ def collect_requests(run: Run, *, count: int, login: str | None) -> list[dict[st
     # The text `"login": "NAME"`, as it appears in a line.
     login_field = json.dumps({"login": login})[1:-1]
     login_filter = f" | grep -aF {sh(login_field)}" if login else ""
+    # A shell pipeline that keeps the last `count` audit lines of its input, optionally only those of one user.
     select_lines = f"grep -a {sh(_LINE)}{login_filter} | tail -n {count}"
 
     def build_program(host: Host) -> str:
@@ -48,8 +49,9 @@ def collect_requests(run: Run, *, count: int, login: str | None) -> list[dict[st
             if component.role in ROLES and host.has(component.role):
                 file = sh(component.log(run.cluster))
                 oldest_first = " ".join((*(f"{file}.{number}" for number in range(_OLDER_LOGS, 0, -1)), file))
-                # `ask` only collects lines of the form `MARKER KEY VALUE`, and the shell variable `$n` holds the
-                # marker. So sed replaces the text before the JSON with the marker and the key `file` or `journal`.
+                # Run the pipeline once on the log files and once on the journal. `ask` only collects lines of the form
+                # `MARKER KEY VALUE`, and the shell variable `$n` holds the marker. So sed replaces everything before
+                # the JSON's first brace with the marker and a key, which is `file` or `journal`.
                 lines += [
                     f'cat {oldest_first} 2>/dev/null | {select_lines} | sed "s/^[^{{]*/$n file /"',
                     f"journalctl --quiet --no-pager --output=cat --unit={component.service}.service 2>/dev/null"

@@ -1,9 +1,9 @@
 """Repeats suspicious measurements before `mesosctl check` or `doctor` blames a host's clock or firewall.
 
 The first measurements are part of the hosts' "facts", which are gathered on all hosts at once with a long shell
-program. A slow answer then looks like a wrong clock, and a server that is just restarting looks like a blocked port.
-The second measurements are more reliable, because their programs are short and run on SSH connections that are already
-open.
+program. These measurements can mislead. A slow answer looks like a wrong clock, and a server that is just restarting
+looks like a blocked port. The second measurements are more reliable, because their programs are short and run on SSH
+connections that are already open.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ def confirm_findings(run: Run) -> None:
 def _read_clocks_again(run: Run) -> None:
     """Read each host's clock again, and keep the new reading if it is more precise.
 
-    All hosts are asked, not only the suspicious ones. Each clock is compared with the median of all clocks, and any
-    slow answer makes that median imprecise.
+    All hosts are asked, including those whose clock looks right. Each clock is compared with the median of all clocks,
+    and a slow answer from any host makes that median imprecise.
     """
 
     def read_clock(host: Host) -> None:
@@ -58,8 +58,9 @@ def _read_clocks_again(run: Run) -> None:
 
 
 def _find_doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str, Facts]) -> Iterator[_Target]:
-    """Yield the ports of other hosts that `host` could not connect to, where that failure would be blamed on a
-    firewall.
+    """Yield the ports of other hosts that `host` should try again.
+
+    These are the ports where the first attempt has failed in a way that suggests a firewall.
     """
     facts = all_facts[host.name]
     for other, port in list_outgoing_connections(cluster, host):
@@ -72,13 +73,16 @@ def _find_doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str,
                 yield other, port.number
             case "unreachable":
                 yield other, port.number
-            # Another timeout would take ten seconds, so try again only if a high load may explain the first one.
+            # A second timeout would cost ten seconds. So try again only if a high load may explain the first timeout.
             case "silent" if is_overloaded(facts) or is_overloaded(all_facts[other.name]):
                 yield other, port.number
 
 
 def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
-    """Let each host retry its `targets`, and store the new outcomes in its facts."""
+    """Let each host connect again, and store the new outcomes in its facts.
+
+    `targets` maps each host's name to the ports that this host should try.
+    """
 
     def connect(host: Host) -> None:
         # The program tries each connection, and prints the outcome under the key `knock`.

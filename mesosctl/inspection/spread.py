@@ -1,6 +1,6 @@
-"""Finds apps whose instances all run on one host, although some of them could run on another host.
+"""Finds apps whose instances all run on one host, although another host could run some of the instances.
 
-If the one host fails, the whole app is down. `mesosctl doctor` shows this as a warning.
+If that single host fails, the whole app is down. `mesosctl doctor` shows this as a warning.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) ->
     if not affected:
         return []
 
-    # `app.active` has the instances that run or are starting. They are all on the host of the first one.
+    # `app.active` has the instances that run or are starting. They share a host, so the first instance gives its name.
     evidence = [
         f"{app.id} has all {len(app.active)} instances on {app.active[0].host}; {host_list(others, 40)} would suit it"
         for app, others in affected[:MAX_LISTED_NAMES]
@@ -62,9 +62,10 @@ def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) ->
 
 
 def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
-    """If all instances of an app share a host, return the other hosts that could take one of the instances.
+    """Return the other hosts that could run an instance of an app whose instances all share one host.
 
-    Otherwise the result is empty. It is also empty during a deployment, which is still placing the instances.
+    The result is empty if the app already uses several hosts, or has only one instance. It is also empty during a
+    deployment, because Marathon is then still placing the instances.
     """
     if len(app.active) < 2 or app.deployments or len({instance.host for instance in app.active}) > 1:
         return []
@@ -90,6 +91,7 @@ def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[s
 
 
 def _suggest_fix(app: AppState) -> str:
+    """Return advice on how to spread an app. The constraint GROUP_BY spreads instances when they are started."""
     if app.is_resident:  # it has persistent volumes
         return f"instances stay with their volumes: the constraint {_CONSTRAINT} spreads only new ones"
     if any(rule.operator == "GROUP_BY" for rule in requirements.read_constraints(app.spec)):
