@@ -58,7 +58,7 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     service_ports: tuple[tuple[int, int], ...] = ((1, 65535),)
     """The allowed ranges of service ports, each as its first and last port."""
     private_ports: bool = False
-    """Whether a service port is public only if the port's own labels ask for that."""
+    """Whether service ports are closed to the public by default. A port's own labels can still make it public."""
     has_proxies: bool = False
     """Whether the ingress is behind other load balancers that it trusts. Those load balancers may terminate TLS."""
     certified: tuple[str, ...] | None = None
@@ -67,7 +67,10 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     This is None if the names are unknown, or if certificates are obtained on demand.
     """
     is_reported: bool = False
-    """Whether these are the ingress's real settings. If not, the ingress may serve more groups than `groups` lists."""
+    """Whether the ingress itself has reported these settings.
+
+    If not, they are only defaults, and the ingress may serve more groups than `groups` lists.
+    """
 
     @property
     def groups(self) -> frozenset[str]:
@@ -155,10 +158,11 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def owner(self) -> tuple[str, str | None, int]:
-        """The key that identifies who holds this route's claims: (app id, deployment group, port index).
+        """A key for the holder of this route's claims. Routes with equal keys may share their claims.
 
-        If the app is in a deployment group, the id of its parent group in Marathon replaces the app id. So
-        `/shop/web-blue` and `/shop/web-green` count as one owner if they have the same deployment group.
+        Normally the key is (app id, None, port index). For an app in a deployment group, it is (id of the app's
+        Marathon group, deployment group, port index). So `/shop/web-blue` and `/shop/web-green` count as one owner if
+        they have the same deployment group.
         """
         owner_id = self.app.rpartition("/")[0] if self.deployment_group else self.app
         return (owner_id, self.deployment_group, self.index)
@@ -224,7 +228,9 @@ class Exposure(NamedTuple):
 
     routes: tuple[IngressRoute, ...] = ()
     refused: tuple[IngressRoute, ...] = ()
-    """The routes that have a seriously wrong label. They are not served, but they still hold their claims."""
+    """The routes that are not served, because a label has a problem that blocks the port. They still hold their
+    claims.
+    """
     label_problems: tuple[LabelProblem, ...] = ()
 
     @property
@@ -462,9 +468,13 @@ def _needs_http(fields: dict[str, Any]) -> bool:
 def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
     """Return whether the labels of a port explicitly ask for its service port to be public.
 
-    A `PORT` label always counts as such a request. Without a `PORT` label, a port with a host name is meant to be
-    reached only by that name, so the answer is no. For a port without a host name, the port's own `GROUP` label counts
-    as a request. The app-wide `HAPROXY_GROUP` counts only if the app has a single port.
+    The first of these rules that applies decides:
+
+    - With a `PORT` label, the answer is yes.
+    - With a `VHOST` label, the answer is no, because the port is meant to be reached only by its host name.
+    - With the port's own `GROUP` label, the answer is yes.
+    - With the app-wide `HAPROXY_GROUP`, the answer is yes only if the app has a single port.
+    - Otherwise the answer is no.
     """
     if "PORT" in labels:
         return True
@@ -526,9 +536,9 @@ def _list_claiming_routes(app: App) -> tuple[IngressRoute, ...]:
 def find_new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str, str]]:
     """Yield (app id, reason) for each wrong label that would stop a port from being served after a change.
 
-    `changed` has the old and the new definition of each app. Only ports that were served before count, and only if
-    their `HAPROXY_GROUP` is `external` or `internal`. Any other group may belong to a different load balancer, which
-    may support more labels than the ingress does.
+    `changed` has the old and the new definition of each app. A port is reported only if it was served before, and its
+    `HAPROXY_GROUP` is `external` or `internal`. A port in any other group may be meant for a different load balancer,
+    which may support more labels than the ingress does.
     """
     for old, new in changed:
         if not old or old.labels == new.labels:
@@ -553,17 +563,18 @@ def find_new_conflicts(
 
     `changed` has the old and the new definition of each changed app, and `apps` has all apps after the change.
 
-    Two apps can normally share a host name (with different paths) or a deployment group. But that is also a conflict if
-    the user may not change the other app. `is_own(id)` says whether the user may change an app.
+    Two apps may normally use the same host name with different paths, or be in the same deployment group. This is
+    allowed only if the user who makes the change may change both apps. `is_own(id)` says whether the user may change an
+    app.
     """
     new_claims = [new_claim for old, new in changed for new_claim in _find_new_claims(old, new)]
     if not new_claims:
         return
 
-    # Maps each claim to the owners that make it (see `IngressRoute.owner`), and each owner to one of its apps.
+    # For each claim: the owners that make the claim (see `IngressRoute.owner`), each with the id of one of its apps.
     holders: dict[IngressClaim, dict[object, str]] = {}
-    # Covers only the apps that the user may not change. Maps each name that such an app claims, with any path, to the
-    # first such claim and its app.
+    # The claims of the apps that the user may not change, by `claim.name`, so that the path is ignored. Each value is
+    # the first claim with that name, and the id of the claiming app.
     foreign_by_name: dict[str, tuple[IngressClaim, str]] = {}
     for route in (route for app in apps for route in _list_claiming_routes(app)):
         for claim in _claims_including_group(route):
@@ -594,5 +605,5 @@ def _claims_including_group(route: IngressRoute) -> set[IngressClaim]:
     parent, group, index = route.owner
     if not group:
         return route.claims
-    # This claim has no URL path, so its `path` is used for the port's index.
+    # A deployment group has no URL path. The field `path` is used to store the port's index instead.
     return route.claims | {IngressClaim(f"deployment group {parent}/{group}", f":{index}")}

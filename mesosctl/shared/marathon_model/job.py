@@ -1,7 +1,8 @@
 """The definitions of jobs, which are tasks that run to completion, on demand or on a cron schedule.
 
-The structs have the fields of the API of Metronome, the job scheduler of DC/OS. To check and launch a job's task with
-the same code as for apps, `make_app_form` and `make_job_app` translate a job into an equivalent app.
+One execution of a job is called a "run". The structs have the fields of the API of Metronome, the job scheduler of
+DC/OS. `make_app_form` and `make_job_app` translate a job into an equivalent app, so that the code for apps can also
+check and launch a job's task.
 """
 
 from __future__ import annotations

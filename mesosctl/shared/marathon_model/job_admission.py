@@ -62,8 +62,9 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     try:
         admit("app", form, parse, setup, make_job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
-        # The job's own rules have already checked the id, and fields with stricter minimums such as `cpus`. Do not
-        # report the same field a second time. `/run/id` is what the app's path `/id` is translated to.
+        # `_check_job_rules` has already checked the id, and the fields that have stricter minimums for jobs, such as
+        # `cpus`. Do not report the same field a second time. The app's path `/id` is translated to `/run/id`, so that
+        # path is skipped too.
         reported_paths = {"/run/id", *(violation.path for violation in violations)}
         violations += [
             violation

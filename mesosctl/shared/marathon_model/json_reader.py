@@ -30,7 +30,7 @@ _EXPECTED = {
     "array": "error.expected.jsarray",
     "object": "error.expected.jsobject",
 }
-"""Maps the type that a msgspec error says was expected to Marathon's error code."""
+"""Marathon's error code for a value of the wrong type, by the name that msgspec's error gives the expected type."""
 _MESSAGE = re.compile(r"(?P<what>.*?)(?: - at `(?P<where>[^`]*)`)?")
 
 
@@ -66,8 +66,8 @@ class _Enumerations:
     """The enumerated (`Literal`) values that a type accepts, used to correct their case: `docker` becomes `DOCKER`.
 
     An instance is a tree with the same shape as the type, so it also covers the type's fields and list items. An
-    instance is falsy if the type has no enumerated values anywhere. Building the tree is recursive, and would not end
-    if a form contained itself, but no form does.
+    instance is falsy if the type has no enumerated values anywhere. The tree is built recursively, which is safe
+    because no form contains itself.
     """
 
     def __init__(self, *value_types: msgspec.inspect.Type) -> None:

@@ -5,11 +5,12 @@ load-balanced name and port. An app asks for a VIP by giving one of its ports a 
 Here `/shop/db` is the VIP's "path".
 
 A "DNS label" is the part of a DNS name between two dots. The word "label" alone means a key and value in a Marathon
-definition. An app's "top group" is the first segment of its id, here `/shop`. A `RunSpec` is an app or a pod.
+definition. An app's "top group" is the first segment of its id, such as `/shop` for `/shop/web`. A `RunSpec` is an app
+or a pod.
 
-The msgspec structs make up Marathon's answer to `/v2/names`. Each agent's host uses that answer to configure unbound
-(a DNS server) and HAProxy. The values end up in configuration files, so the annotated types such as `DnsLabel` allow
-only harmless characters. The host checks the values again when it decodes the answer.
+The msgspec structs make up Marathon's answer to `/v2/names`. A service on each agent's host uses that answer to
+configure unbound (a DNS server) and HAProxy. The values end up in configuration files, so the annotated types such as
+`DnsLabel` allow only harmless characters. The service checks the values again when it decodes the answer.
 """
 
 from __future__ import annotations
@@ -37,7 +38,10 @@ _MENTION = re.compile(r"\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory")
 """Matches the end of a name in one of the cluster's DNS zones. It does not match `org.apache.mesos.Main`."""
 _LABEL = r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?"
 _LONGEST_NAME = 150
-"""The longest name without its domain. DNS allows 253 characters, which must also hold a port's name and the domain."""
+"""The maximum length of a name without its domain.
+
+DNS allows 253 characters in total, so this leaves room for a port's name and the domain.
+"""
 _NAME = re.compile(rf"\A{_LABEL}(?:\.{_LABEL})*\Z")
 DnsLabel = Annotated[str, Meta(pattern=rf"\A{_LABEL}\Z")]
 RelativeName = Annotated[str, Meta(pattern=_NAME.pattern, max_length=_LONGEST_NAME)]
@@ -205,8 +209,8 @@ def app_names(id: str) -> tuple[str, ...]:
 def keeps_truncated_name(spec: RunSpec) -> bool:
     """Return whether an app or a pod with a long id also keeps the truncated name that it got before mesosctl 0.4.
 
-    Releases before 0.4 simply truncated a long name, and added no hash. A definition that was first stored by a later
-    release has the flag `hashedName`, and a definition that has not been stored yet has no `version`.
+    Releases before 0.4 simply truncated a long name, and added no hash. A definition dates from such a release if it is
+    stored (it has a `version`), but lacks the flag `hashedName`, which later releases set on new definitions.
     """
     is_stored = bool(spec.version)
     return is_shortened(spec.id) and is_stored and not (spec.versionInfo and spec.versionInfo.hashedName)
@@ -319,11 +323,12 @@ def find_lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
 
     Marathon refuses a change that causes a conflict. So conflicts exist only among apps that were created before the
     cluster had DNS names. The result depends only on the definitions, so a name does not move when an app gets a new
-    version or Marathon gets a new leader.
+    version or Marathon gets a new leader. There are three rules:
 
-    There are three rules. First, no app gets a name that a task of an app in another top group could have. Second, an
-    app that claims a VIP inside its own top group wins over an app from outside that group. Third, the app with the
-    deeper id wins, so `web-shop` goes to `/shop/web` and not to `/web-shop`.
+    1. Tasks have DNS names too, such as `web-shop-HASH-s0`. An app loses a name that looks like such a task name, if
+       the task's app is in another top group.
+    2. An app that claims a VIP inside its own top group wins over an app from outside that group.
+    3. The app with the deeper id wins, so `web-shop` goes to `/shop/web` and not to `/web-shop`.
     """
     all_specs = list(specs)
     task_owners = _index_by_task_prefix(all_specs)
@@ -374,8 +379,9 @@ def find_taken_names(
 
     task_owners = _index_by_task_prefix(all_specs)
     for new_claim in new_claims:
-        # Another app is in the way if it has the name with a different sharing key, if it has the name and the user may
-        # not change that app, or if its task could have the name. The first such app is reported.
+        # Three kinds of app can block the claim, and the first app that is found is reported. A rival claims the name
+        # with a different sharing key. Another user's app claims the name with any key. A task owner has tasks whose
+        # DNS names could equal the name.
         rivals = (app for sharing, app in holders.get(new_claim.name, {}).items() if sharing != new_claim.sharing)
         candidates = chain(rivals, (other_users_holders.get(new_claim.name), _find_task_owner(new_claim, task_owners)))
         if holder := next((app for app in candidates if app and app != new_claim.app), None):

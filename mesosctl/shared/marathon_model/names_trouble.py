@@ -1,8 +1,8 @@
 """The problems that the names service of a host can report.
 
 The "names service" provides the cluster's DNS names and VIPs (load-balanced addresses of apps). It runs the DNS
-resolver unbound and HAProxy. The service writes its problems to the file `status.json`, each with a code and a message.
-mesosctl's commands read that file.
+resolver unbound and HAProxy. The service writes its problems to the file `status.json`, and mesosctl's commands read
+that file. Each problem (`NamesFinding`) has a code (`NamesTrouble`) and a message.
 """
 
 from __future__ import annotations
@@ -64,7 +64,8 @@ class NamesFinding(NamedTuple):
 def parse_findings(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
     """Return the problems in a decoded `status.json`, the most serious first.
 
-    Releases before 0.4 report only their most serious problem, in the field `trouble`.
+    The problems are listed in the field `findings`. Releases of mesosctl before 0.4 lack that field, and write only the
+    message of their most serious problem, in the field `trouble`.
     """
     if "findings" in status:
         return tuple(NamesFinding(finding["code"], finding["message"]) for finding in status["findings"])

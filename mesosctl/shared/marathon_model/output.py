@@ -104,6 +104,7 @@ def _encode_struct(struct: msgspec.Struct) -> Json:
     omittable = _find_omittable_fields(type(struct))
     fields = {}
     for name, value in zip(struct.__struct_fields__, msgspec.structs.astuple(struct), strict=True):
+        # Write every value that is truthy. Also write 0, false and empty values, unless the field may be left out.
         if value or (value is not None and name not in omittable):
             fields[name] = _encode_value(value)
     return fields

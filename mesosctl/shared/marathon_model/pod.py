@@ -45,7 +45,9 @@ class PodConstraint(msgspec.Struct, frozen=True):
 
 
 class Exec(msgspec.Struct, frozen=True):
-    """The command that a container runs, instead of or after its image's entry point."""
+    """The command that a container runs. `overrideEntrypoint` makes it replace the entry point of the container's
+    image.
+    """
 
     command: ShellCommand
     overrideEntrypoint: bool | None = None

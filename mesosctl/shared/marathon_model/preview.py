@@ -1,8 +1,9 @@
-"""Checks a change to apps, pods, groups and jobs on the client, for Marathons that offer no dry run.
+"""Checks a change to apps, pods, groups and jobs on the client, for Marathon servers that offer no dry run.
 
-mesosctl's own Marathon has had the dry run `POST /v2/verdict` since release 0.4. Earlier releases and the original
-Marathon lack it. This module computes the same kind of answer, a `Verdict`, which has three parts: the reasons to
-refuse the change, its probable mistakes, and what it would do. A `ChangeReview` collects these parts.
+Since mesosctl 0.4, mesosctl's own Marathon has the endpoint `POST /v2/verdict` for dry runs. Earlier releases and the
+original Marathon lack that endpoint. This module computes the same kind of answer, a `Verdict`. A verdict has three
+parts: the reasons to refuse the change, the user's probable mistakes, and what the change would do. A `ChangeReview`
+collects these parts.
 
 Without the server, the preview cannot take the user's rights, secrets or running deployments into account.
 """
@@ -52,9 +53,9 @@ def preview_change(
     `stored` is the JSON of the current apps and pods, as Marathon shows them. `services` says whether the cluster has
     an ingress (a load balancer) and DNS names.
 
-    `setup` has the settings of mesosctl's own Marathon, or is None for the original Marathon. The original has
-    different rules, so nothing is refused without `setup`. If a definition breaks our rules in that case, the verdict
-    only mentions its unknown fields.
+    `setup` has the settings of mesosctl's own Marathon, or is None for the original Marathon. The original Marathon may
+    accept a definition that mesosctl's rules refuse. So without `setup`, the verdict has no refusals, and only mentions
+    the unknown fields of such a definition.
     """
     review = ChangeReview(services)
     original = put_all(Group(), _parse_stored_specs(stored))
@@ -102,7 +103,10 @@ def _parse_stored_specs(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
 
 
 def _with_kept_ports(old: Group, new: Group) -> Group:
-    """Return the new tree. If a changed app asks for any service port (0), it keeps the port that it had before."""
+    """Return the new tree, in which changed apps keep their service ports.
+
+    The service port 0 means "any port". It is replaced by the port that the app has in `old`.
+    """
     kept: list[App] = []
     for before, after in find_touched_specs(old, new).values():
         if isinstance(before, App) and isinstance(after, App):
