@@ -113,8 +113,9 @@ class Writer:
 
 
 class Streams:
-    """Reads the streams of an encrypted file in constant memory. All methods raise RefusedError if the file is
-    damaged.
+    """Reads the streams of an encrypted file in constant memory.
+
+    All methods raise RefusedError if the file is damaged.
     """
 
     def __init__(self, path: Path, passphrase: Secret, count: int) -> None:
@@ -171,9 +172,10 @@ class Streams:
 
 
 def read(path: Path) -> bytes:
-    """Return a file's header line and its encrypted content, without the streams.
+    """Return a file's header line and its still encrypted content, without the streams.
 
-    Without the passphrase, only the header and the size can be checked. Raises RefusedError if either is wrong.
+    This function needs no passphrase, so it can check only the header line and the content's size. Raises RefusedError
+    if either is wrong.
     """
     with _open_for_reading(path) as file:
         head_line, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)

@@ -20,12 +20,14 @@ from mesosctl.tasks import Stage
 from mesosctl.tasks.marathon.secret_keys import are_used, resources
 
 _INSTALL_KEYS_STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()), resources)
+"""The unit of work that writes the key files to Marathon's hosts. `resources` returns those files."""
 
 
 def fetch(context: ClusterReader, data: Data) -> None:
     """Copy the keys from Marathon's hosts to this machine, so that a backup includes them.
 
-    Prints a warning if the cluster has secrets but no key is found. Raises MesosctlError.
+    `data` is the cluster's data from ZooKeeper. Nothing is done if that data has no secrets. Prints a warning if there
+    are secrets but no key is found. Raises MesosctlError.
     """
     marathons = context.cluster.with_role(Role.MARATHON)
     if not (marathons and trees.list_secrets(data)):
@@ -47,10 +49,10 @@ def extract_keys(contents: Contents) -> SecretKeys:
 
 
 def check(cluster: Cluster, data: Data) -> None:
-    """Raise RefusedError if the backup has secrets but this cluster has secrets turned off.
+    """Raise RefusedError if the backup's `data` has secrets, but this cluster has secrets turned off.
 
-    The restored apps could not get their secrets. Secrets are on if mesosctl manages the keys (`are_used`), or if the
-    inventory itself gives Marathon a key file.
+    In such a cluster, the restored apps could not get their secrets. Secrets are on if mesosctl manages the keys
+    (`are_used`), or if the inventory itself gives Marathon a key file.
     """
     if trees.list_secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
         raise RefusedError(

@@ -1,7 +1,8 @@
 """Reads the data of a ZooKeeper server directly from its files, over SSH.
 
 Recovery needs this, because a server that has lost its quorum answers no client. The server's state is its newest
-complete snapshot, plus the later transactions in its logs. A "zxid" is the id of a transaction.
+complete snapshot, plus the later transactions in its logs. A "zxid" is the id of a transaction. An "epoch" is the
+number of a leader's term.
 
 Snapshots and logs use ZooKeeper's Jute encoding. See zookeeper.jute, `FileSnap` and `FileTxnLog` in ZooKeeper's source
 code. The parts that are read here have not changed since ZooKeeper 3.4.
@@ -29,7 +30,9 @@ from mesosctl.operations.backup.contents import Data, Nodes, Znode
 # ZooKeeper's codes for the types of transactions.
 _CREATE = (1, 15)
 _CREATE_CONTAINER_OR_TTL = (19, 21)
-"""The transactions that create container nodes and nodes with a time to live. They have no "ephemeral" flag."""
+"""The transactions that create container nodes and nodes with a time to live. Their records have no "ephemeral"
+flag.
+"""
 _DELETE = (2, 20)
 _SET = 5
 _MULTI = 14
@@ -52,8 +55,9 @@ class ServerState:
 
     epoch: int
     zxid: int
-    """The id of the last transaction. To choose a leader, ZooKeeper compares servers first by epoch and then by
-    zxid.
+    """The id of the last transaction.
+
+    To choose a leader, ZooKeeper compares servers first by epoch and then by zxid.
     """
     nodes: dict[str, bytes]
     """The content of each node by its path. Ephemeral nodes are left out."""
@@ -80,12 +84,14 @@ def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
         return ask_one(run, host, body, PrintedValues, timeout=run.options.host_timeout)
 
     def download_file(path: str) -> bytes:
+        # Compress the file, encode it as long base64 lines, and report each line as a value named `part`.
         lines = run_script(f'gzip -1 -c <{quote(path)} | base64 -w 32768 | sed "s/^/$n part /"; echo\n').all("part")
         try:
             return gzip.decompress(base64.b64decode("".join(lines)))
         except (OSError, EOFError, ValueError):
             raise DamagedFiles(f"{path} cannot be read") from None
 
+    # List the files in the server's folders for snapshots and logs. Each path is reported as a value named `file`.
     patterns = " ".join(f"{quote(folder)}/version-2/*" for folder in dict.fromkeys((server.data_dir, server.log_dir)))
     return load(run_script(f'for _file in {patterns}; do tell file "$_file"; done\n').all("file"), download_file)
 
@@ -132,6 +138,7 @@ class _Jute:
         return int.from_bytes(self.take(size), signed=True)
 
     def buffer(self) -> bytes:
+        """Read a length and then that many bytes. The length -1 stands for null, and gives no bytes."""
         return self.take(max(0, self.integer()))
 
     def text(self) -> str:

@@ -54,7 +54,10 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
 
     @contextmanager
     def scope(self, *, dry_run: bool) -> Iterator[None]:
-        """Lock the cluster's local state, except in a dry run, and turn file errors into MesosctlError."""
+        """Lock the cluster's local state, except in a dry run, and turn file errors into MesosctlError.
+
+        Both `plan` and `apply` run inside this context manager.
+        """
         try:
             with nullcontext() if dry_run else control_machine.lock_control_state(self.contents, self.inventory):
                 yield

@@ -4,15 +4,15 @@ A `Data` holds ZooKeeper's trees of nodes: the masters' tree, Marathon's tree, a
 other programs. In this module, `backup` is the `Data` from the backup file, and `present` is the cluster's current
 `Data`.
 
-mesosctl ships its own, "bundled" Mesos and Marathon. They keep each value in its own node, `registry/SHARD/KEY`, with
-keys such as `app:/web` or `quotas/dev`. See `registry_zookeeper`, `marathon.store.records` and `master.registrar` in
-`mesosctl.runtime`. The original Marathon ("Apache's") keeps apps at `state/app/BUCKET/ID`, and an Apache Mesos master
-stores no state in ZooKeeper.
+mesosctl ships its own, "bundled" Mesos and Marathon. These programs keep each value in its own node,
+`registry/SHARD/KEY`, with keys such as `app:/web` or `quotas/dev`. See `registry_zookeeper`, `marathon.store.records`
+and `master.registrar` in `mesosctl.runtime`. The original Marathon ("Apache's") keeps apps at `state/app/BUCKET/ID`,
+and an Apache Mesos master stores no state in ZooKeeper.
 
-A restore must adapt the backup's app instances to the agents that the cluster has now. An instance whose agent id is
-still known keeps running. The remaining instances are left out, and Marathon starts replacements. But an instance with
-persistent volumes is kept as long as its volumes may exist, even if its agent's id has changed. Otherwise Marathon
-would release the volumes, because they would belong to no instance.
+A restore must adapt the backup's app instances to the agents that the cluster has now. An instance is kept if the
+masters still know its agent's id. Most other instances are left out, and Marathon starts replacements. The exception is
+an instance whose persistent volumes may still exist, even under a new agent id. That instance is kept, because Marathon
+releases any volume that belongs to no instance.
 """
 
 from __future__ import annotations
@@ -34,7 +34,8 @@ from mesosctl.operations.backup.znodes import INTERNAL_ROOT, ZooKeeper
 REGISTRY = "/registry"
 """The node that the bundled master and Marathon each read first.
 
-They refuse to start if this node contains anything but a number (see `mesosctl.runtime.stored_data`).
+Both programs refuse to start if this node contains anything but a number. Any other content is taken for the marker of
+an unknown storage format (see `mesosctl.runtime.stored_data`).
 """
 UNFINISHED_MARK = b"0 run `mesosctl restore` again, it was interrupted "
 """The content of the REGISTRY node during a restore. It is not a number, so the master and Marathon cannot start.
@@ -45,7 +46,10 @@ The mark is followed by a JSON list with the names of the other programs' trees 
 # The keys, and prefixes of keys, of Marathon's values.
 FRAMEWORK = "framework"
 HANDOVER = "handover"
-"""A request for a backup or restore that Marathon's next leader must carry out first. This key is never restored."""
+"""The key of a request for a backup or restore, which Marathon's next leader must carry out before anything else.
+
+This key is never restored.
+"""
 INSTANCE = "instance:"
 SECRET = "secret:"
 SUBSCRIBERS = "subscribers"
@@ -54,8 +58,8 @@ JOB_STATE = "job-state:"
 JOBS_CURRENT = "jobs-current"
 """The key that marks the planned job runs as valid.
 
-This key is never restored, so that Marathon starts no run that was planned before the backup was made. Such a run may
-already have happened since then.
+This key is never restored. Without the key, Marathon discards the runs that were planned before the backup was made.
+Such a run may have happened since then, and must not be repeated.
 """
 
 # The prefixes of the keys of the masters' values.
@@ -88,7 +92,10 @@ class OnAgents:
     """Ids of the frameworks that have tasks or volumes."""
     volumes: frozenset[str] = frozenset()
     tasks: frozenset[str] = frozenset()
-    """Ids of the running tasks. They are collected only for masters that do not list their agents in ZooKeeper."""
+    """Ids of the running tasks.
+
+    They are collected only with Apache Mesos, whose masters do not list their agents in ZooKeeper.
+    """
     asked: frozenset[str] = frozenset()
     """The host names of the agents that have listed all their volumes."""
     unasked: frozenset[str] = frozenset()
@@ -221,8 +228,9 @@ def list_agent_ids(data: Data) -> set[str]:
 
 
 def find_interrupted_restore(data: Data) -> list[str] | None:
-    """Return None unless a restore was interrupted. Otherwise return the names of the other trees that it was
-    writing.
+    """Return the names of the other programs' trees that an interrupted restore was writing.
+
+    The list may be empty. The result is None if no restore was interrupted.
     """
     for tree in (data.mesos, data.marathon):
         content = tree.get(REGISTRY, Znode()).data
@@ -235,8 +243,8 @@ def find_interrupted_restore(data: Data) -> list[str] | None:
 def find_losses(present: Data, backup: Data) -> RestoreLosses:
     """Return what the cluster has now, and would lose if the backup were restored.
 
-    A restore keeps the secrets that the backup lacks. So a secret is lost only if the backup has a different value for
-    it.
+    A restore keeps the secrets that the backup lacks. So a secret's value is lost only if the backup has the same
+    secret with a different value.
     """
     backup_apps = list_app_versions(backup) | _list_job_versions(backup)
     backup_settings = list_master_settings(backup)
@@ -259,8 +267,9 @@ def list_other_trees(data: Data) -> list[str]:
 
 
 def find_missing_trees(backup: Data, present: Data) -> list[str]:
-    """Return the other programs' trees that only the backup has. A restore adds these, and never changes an existing
-    tree.
+    """Return the other programs' trees that only the backup has.
+
+    A restore adds these trees, and never changes a tree that exists.
     """
     return [name for name in list_other_trees(backup) if name not in (*list_other_trees(present), *present.foreign)]
 
@@ -305,9 +314,9 @@ def list_abandoned_frameworks(data: Data) -> list[str]:
 def choose_framework_id(backup: Data, present: Data, on_agents: OnAgents) -> str:
     """Return the framework id that Marathon will have after the restore.
 
-    If the agents still have tasks or volumes under the backup's id, that id is used, because no other id could take
-    them over. Otherwise, if Marathon has instances now, it keeps its present id, so that it can stop their tasks. In
-    all other cases the backup's id is used.
+    In Mesos, tasks and volumes belong to a framework id, and only a framework with that id can manage them. So the
+    backup's id is chosen if the agents still have tasks or volumes under that id. Otherwise the present id is chosen if
+    Marathon has instances now, so that Marathon can stop their tasks. In all other cases the backup's id is chosen.
     """
     has_instances = any(key.startswith(INSTANCE) for key, _ in _iter_values(present.marathon))
     if has_instances and find_framework_id(backup) not in on_agents.frameworks:
@@ -383,8 +392,9 @@ def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agen
 def build_master_nodes(backup: Data, present: Data) -> Nodes:
     """Return the masters' nodes to restore: the backup's registry, but with the agents as they are now.
 
-    The backup's agents are not restored, because the masters would wait for every listed agent, even if it no longer
-    exists. Also, a drain or a maintenance that has ended since the backup must not begin again.
+    The backup's agents are not restored, because the masters would wait for every listed agent, even an agent that no
+    longer exists. Drains and maintenances that have ended since the backup are left out too, so that they do not begin
+    again.
     """
     if REGISTRY not in backup.mesos:
         return {}
@@ -406,8 +416,9 @@ def build_master_nodes(backup: Data, present: Data) -> Nodes:
 
 
 def _is_down_for_maintenance(path: str, node: Znode | None) -> bool:
-    """Return whether a node records that a machine is down for maintenance. Agents on such a machine cannot
-    register.
+    """Return whether a node records that a machine is down for maintenance.
+
+    The agent on such a machine cannot register.
     """
     if node is None or not _parse_key(path).startswith(MACHINE):
         return False
@@ -417,8 +428,9 @@ def _is_down_for_maintenance(path: str, node: Znode | None) -> bool:
 def build_marathon_nodes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
     """Return Marathon's nodes to restore: the backup's nodes, adapted to the cluster as it is now.
 
-    Instances whose agents or volumes are missing are left out, because Marathon would wait for them. Secrets that only
-    the cluster has are kept. The cluster's present framework id is kept too, if `choose_framework_id` chooses it.
+    Instances whose agents or volumes are missing are left out, because Marathon would wait for those agents and
+    volumes. Secrets that only the cluster has are kept. The cluster's present framework id is kept too, if
+    `choose_framework_id` chooses that id.
     """
     agent_ids = list_agent_ids(present)
     nodes = {}
@@ -469,12 +481,14 @@ def _list_volume_ids(instance: Mapping[str, Any]) -> set[str]:
 def can_stay(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
     """Return whether an instance from the backup can continue in the cluster.
 
-    An instance can continue if its agent, task or volumes may still exist. It can also continue if it has a `hold` and
-    no agent, which means that the restore keeps it stopped in order to give it new volumes.
+    An instance can continue if its agent, task or volumes may still exist. `known_agents` has the ids of the agents
+    that the masters know. An instance with a `hold` and no agent can continue too: the restore keeps such an instance
+    stopped in order to give it new volumes.
     """
     agent, volumes = instance.get("agent") or {}, _list_volume_ids(instance)
     if instance.get("hold") and not agent:
         return True
+    # The volumes may exist if an agent has reported one of them, or if their agent could not be asked.
     if volumes and (volumes & on_agents.volumes or agent.get("host") in on_agents.unasked):
         return True
     if (instance.get("task") or {}).get("id") in on_agents.tasks:

@@ -90,8 +90,9 @@ class BackupPlan(SavePlan):
     instances: Sequence[InstanceToSave]
     """The instances to save. `contents.volumes` lists their volumes in the same order."""
     unowned: Sequence[StoredVolume]
-    """The volumes that belong to no instance of Marathon. They are not saved, because a restore would have no app for
-    them.
+    """The volumes that belong to no instance of Marathon.
+
+    These volumes are not saved, because a restore would have no app to give them to.
     """
     copies_locally: bool
     """Whether volumes are first copied on their agent, so that the instance can start again before the download."""
@@ -100,7 +101,7 @@ class BackupPlan(SavePlan):
 
     @property
     def interrupted(self) -> list[str]:
-        """The apps that have a running instance which the backup will stop."""
+        """The apps in which the backup will stop a running instance."""
         return sorted({saved.to_hold.app for saved in self.instances if saved.to_hold and not saved.to_hold.stopped})
 
 
@@ -155,6 +156,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         require_matches([volume.app for volume in marathon_volumes], self.selection, "the cluster")
 
         # Ask the agents which volumes they have (their "holdings"), and ask Marathon which instances use the volumes.
+        # `volume_users` combines both answers.
         volume_users = VolumeUsers.ask(context, measure_holdings(context))
         unreachable_hosts = {agent.host for agent in volume_users.holdings if agent.error}
         reported_volumes = {
@@ -175,8 +177,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             else:
                 chosen.append((self._plan_instance(stored, volume_users), instance_volumes))
 
-        # Save the instances that need no stop first. They then get into the backup even if a stopped instance fails to
-        # start again, which ends the backup.
+        # First save the instances that need no stop. The backup ends if a stopped instance fails to start again, and
+        # these instances are then already saved.
         def needs_stop(choice: tuple[InstanceToSave, list[OwnedVolume]]) -> bool:
             instance, _ = choice
             return volume_users.needs_stop(instance.volumes[0])
@@ -206,9 +208,9 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     ) -> list[UnsavedInstance]:
         """Return the instances of the selected apps whose volumes an unfinished restore is still filling.
 
-        These instances are not saved. Such an app may stay held for days, and must not keep the other apps from being
-        backed up. Leaving the app out loses nothing, because the previous backup file is kept if it has the app's
-        volumes. Raises RefusedError if no volume would be left to save.
+        These instances are not saved. They may stay held for days, so refusing the whole backup would leave the other
+        apps unprotected. Skipping them loses nothing, because the previous backup file is kept if it has volumes that
+        the new file lacks. Raises RefusedError if no volume would be left to save.
         """
         held = sorted(app for app in volume_users.find_apps_being_restored() if is_selected(app, self.selection))
         if held and all(volume.app in held for volume in selected):
@@ -230,13 +232,16 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     ) -> bool:
         """Return whether this volume's instance must keep running, because other instances with volumes are down.
 
-        All these instances might be members of one replicated database, which would not survive another stop.
+        This instance and the unavailable instances might be members of one replicated database, which would not survive
+        another stop.
         """
         needs_stop = self.stops and volume_users.needs_stop(volume)
         return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
 
     def _plan_instance(self, volumes: Sequence[StoredVolume], volume_users: VolumeUsers) -> InstanceToSave:
         if self.stops:
+            # If the instance cannot be stopped, `instance_to_stop` raises an error. The text `NO_STOP` is added to that
+            # error, and suggests `--no-stop`.
             return InstanceToSave(volumes, volume_users.instance_to_stop(volumes[0], otherwise=NO_STOP), is_live=False)
         return InstanceToSave(volumes, None, is_live=any(map(volume_users.is_in_use, volumes)))
 
@@ -305,8 +310,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     ) -> _CutShort:
         """Write a partial backup with the first `count` volumes, which are copied from `unfinished_file`.
 
-        That file cannot simply be ended early, because it begins with an encrypted list of all planned volumes. Return
-        the exception that the caller must raise to discard `unfinished_file`.
+        `unfinished_file` cannot simply be ended early, because it begins with an encrypted list of all planned volumes.
+        Return the exception that the caller must raise to discard `unfinished_file`.
         """
         rest = {volume.instance: _make_unsaved_instance(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
         contents = replace(planned, volumes=planned.volumes[:count], unsaved=(*planned.unsaved, *rest.values()))
@@ -364,8 +369,9 @@ class SavedData:
     meter: Meter = show_no_progress
 
     def size_of(self, volume: SavedVolume) -> int:
-        """Return the bytes that a volume will take on a disk. If its agent did not measure that, use the size of its
-        stream.
+        """Return how many bytes a volume will take on a disk.
+
+        If the volume's agent did not measure that during the backup, the size of the volume's stream is used.
         """
         return self.streams.size(self.volumes.index(volume)) if volume.used_bytes is None else volume.used_bytes
 
@@ -393,8 +399,9 @@ class SavedData:
                 time.sleep(0.25)
 
     def _list_held(self, residents: Residents) -> list[Resident]:
-        """Return the instances that are held for this restore. Failed requests are retried, as Marathon may have no
-        leader yet.
+        """Return the instances that are held for this restore.
+
+        Failed requests are retried, because Marathon may have no leader yet.
         """
         listed = retry(residents.list, on=(TransportError, Unavailable), timeout=PLACING_SECONDS, interval=1)
         return [instance for instance in listed if instance.held_for == self.hold_reason]

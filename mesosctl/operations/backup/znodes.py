@@ -39,23 +39,25 @@ class ZooKeeper:
         self._private_root = private_root
 
     def copy(self, root: str, *, without: Sequence[str] = (), acls: bool = False) -> Nodes:
-        """Return a consistent snapshot of the tree below `root`, by relative path. The result is empty if `root` is
-        missing.
+        """Return a consistent snapshot of the tree below `root`, by relative path.
 
-        The subtrees in `without` are left out. Raises MesosctlError if the tree never stops changing, and ForeignError
-        if access is denied. With `acls`, the ACLs are copied too, and ForeignError is also raised if they cannot be
-        read completely.
+        The result is empty if `root` is missing. The subtrees in `without` are left out. With `acls`, the ACLs are
+        copied too.
+
+        Raises MesosctlError if the tree never stops changing. Raises ForeignError if the tree belongs to another login,
+        so that the nodes or their ACLs cannot be read.
         """
         (nodes,) = self._copy_consistently([root], without=without, acls=acls)
-        # ZooKeeper shows the digest of a login only to that login, and shows `x` to everybody else. Such an ACL could
-        # not be restored.
+        # In an ACL, ZooKeeper shows a login's password digest only to that login. Everybody else sees `user:x`. An ACL
+        # with a hidden digest could not be restored.
         if any(scheme == "digest" and id.endswith(":x") for node in nodes.values() for _, scheme, id in node.acl):
             raise ForeignError(f"{root} has nodes that belong to another login")
         return nodes
 
     def copy_together(self, *roots: str) -> list[Nodes]:
-        """Return several trees as they were at the same moment, without their ACLs. Raises the same errors as
-        `copy`.
+        """Return several trees as they were at the same moment, without their ACLs.
+
+        Raises the same errors as `copy`.
         """
         return self._copy_consistently(roots)
 
@@ -63,7 +65,8 @@ class ZooKeeper:
         """Make the tree below `root` equal to `nodes`, by deleting, creating and updating nodes.
 
         Nodes that are already correct are skipped, so an interrupted call can be repeated. `last` is the path of a node
-        that is written after all other nodes.
+        that is updated or deleted only after all other nodes. A caller can use that node to mark the tree as
+        unfinished.
         """
         self._client.ensure_path(root)
         acl = self._choose_acl(f"{root}/")
@@ -94,8 +97,9 @@ class ZooKeeper:
         self._client.set(path, data)
 
     def _choose_acl(self, path: str) -> Any:
-        """Return the ACL for a new node, or None for the default ACL. Below the private root, only this login gets
-        access.
+        """Return the ACL for a new node, or None for the default ACL.
+
+        Below the private root, only this session's login gets access.
         """
         from kazoo.security import CREATOR_ALL_ACL
 
@@ -113,11 +117,12 @@ class ZooKeeper:
             self._request_each(create, level, may_fail=(NodeExistsError,))
 
     def transfer_ownership(self, roots: Sequence[str], logins: Sequence[str]) -> None:
-        """Change a ZooKeeper user's passwords in all ACLs, so that `logins` get the rights of the user's old logins.
+        """Give a ZooKeeper user's rights in all ACLs to `logins`, in place of that user's old logins.
 
-        All `logins` have the same user name. The change covers the trees below `roots`, and the ancestors of `roots`.
-        It also covers ZooKeeper's built-in nodes, such as `/zookeeper`, because the masters may have protected those
-        too. Ephemeral nodes are left out, because their sessions end before the old login is retired.
+        All `logins` have the same user name, and differ in their passwords. The change covers the trees below `roots`,
+        and the ancestors of `roots`. It also covers ZooKeeper's built-in nodes, such as `/zookeeper`, because the
+        masters may have protected those nodes too. Ephemeral nodes are left out, because their sessions end before the
+        old login is retired.
         """
         from kazoo.security import ACL, Id, make_digest_acl_credential
 
