@@ -3,10 +3,10 @@
 A driver is the part of Apache's C++ library through which older schedulers and executors talk to Mesos. Its protocol is
 called libprocess.
 
-A libprocess message is an HTTP request, but an ordinary HTTP server would lose some messages. The sender does not wait
-for responses, and may close the connection right after its last message. So `FirstLine` looks at the first line of each
-connection. If that line begins a libprocess message, an `Inbox` reads the connection to its end. Otherwise the HTTP
-server gets the connection.
+A libprocess message is an HTTP request. But the sender does not wait for responses, and may close the connection right
+after its last message. An ordinary HTTP server would then drop the requests that it has not handled yet. So `FirstLine`
+looks at the first line of each connection. If that line begins a libprocess message, an `Inbox` reads the connection to
+its end. Otherwise the HTTP server gets the connection.
 """
 
 from __future__ import annotations
@@ -96,6 +96,7 @@ class FirstLine(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self._data += data
+        # If the data so far could be the start of "POST /…" and the line is not complete, it is too early to decide.
         start = self._data[: len(_MESSAGE_START)]
         may_become_message = (
             _MESSAGE_START.startswith(start) and b"\n" not in self._data and len(self._data) < _MAX_LINE_BYTES
@@ -105,6 +106,7 @@ class FirstLine(asyncio.Protocol):
 
         assert self._transport
         is_message = _FIRST_LINE.match(self._data)
+        # The driver may belong to an executor, so apply the server's rules for executors.
         if is_message and not self._admission.admits(self._transport, is_executor=True):
             self._transport.close()
             return
@@ -207,6 +209,7 @@ class Inbox(asyncio.Protocol):
         if "origin" in headers or "sec-fetch-site" in headers:
             raise MessageError("it was sent by a web page")
 
+        # The sender's address is in the header Libprocess-From, or else in the User-Agent, as "libprocess/ADDRESS".
         sender = headers.get("libprocess-from")
         if sender is None:
             user_agent = headers.get("user-agent", "")

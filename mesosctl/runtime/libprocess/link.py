@@ -94,7 +94,8 @@ async def connect(
 ) -> Link:
     """Open a link to `peer`. Raises OSError with the reason if that fails.
 
-    With `tls`, the peer's certificate must be valid for `certificate_name`. `Link` explains `own` and `ended`.
+    `own` is this server's libprocess address. The callback `ended` is called when the connection has been closed. With
+    `tls`, the peer's certificate must be valid for `certificate_name`.
     """
     try:
         async with asyncio.timeout(CONNECT_SECONDS):

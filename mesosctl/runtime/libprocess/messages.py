@@ -1,8 +1,11 @@
-"""The protobuf messages that libmesos' scheduler and executor drivers exchange with masters and agents.
+"""The protobuf messages that the drivers in Apache's libmesos exchange with masters and agents.
 
-This module defines only the messages that are not also part of Mesos' HTTP APIs. The number in each annotation is the
-protobuf field number. Field numbers must be the same as in libmesos. So must the class names, because a message's class
-name is sent as its type. A `pid` is the address of a driver, master or agent, in the form `id@ip:port`.
+A driver is the part of that C++ library through which an older scheduler or executor talks to Mesos. This module
+defines only the messages that are not also part of Mesos' HTTP APIs.
+
+The number in each annotation is the protobuf field number. The field numbers and the class names must be the same as in
+libmesos, because a message's class name is sent as its type. A `pid` is the address of a driver, master or agent, in
+the form `id@ip:port`.
 """
 
 from __future__ import annotations
@@ -51,7 +54,9 @@ class StatusUpdateContent(WireMessage):
     executor_id: Annotated[ExecutorID | None, 2] = None
     agent_id: Annotated[AgentID | None, 3] = None
     uuid: Annotated[bytes | None, 6] = None
-    """Empty if the update needs no acknowledgement. Drivers before 0.23 require the field."""
+    """Empty if the update needs no acknowledgement. The field is sent even then, because drivers before 0.23 need
+    it.
+    """
 
 
 class FrameworkRegisteredMessage(WireMessage):
@@ -67,7 +72,9 @@ class FrameworkReregisteredMessage(WireMessage):
 class ResourceOffersMessage(WireMessage):
     offers: Annotated[tuple[Offer, ...], 1] = ()
     pids: Annotated[tuple[str, ...], 2] = ()
-    """For each offer, the address of its agent. The driver sends messages for the agent's executors there."""
+    """For each offer, the address of its agent. The driver uses it to send messages directly to that agent's
+    executors.
+    """
 
 
 class RescindResourceOfferMessage(WireMessage):

@@ -39,8 +39,8 @@ _NICKNAMES = {
 def normalize_schedule(schedule: JobSchedule) -> JobSchedule:
     """Return the schedule in the form that is stored.
 
-    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`. Earlier releases of this
-    Marathon know neither, and must be able to read the stored schedule after a downgrade.
+    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`. Marathon must still be able to
+    read the stored schedule after mesosctl is downgraded, and older releases accept neither nicknames nor `Z`.
     """
     line = _NICKNAMES.get(schedule.cron.strip().lower(), schedule.cron)
     return replace(schedule, cron=line, timezone="UTC" if schedule.timezone == "Z" else schedule.timezone)

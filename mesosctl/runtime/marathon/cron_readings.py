@@ -1,8 +1,8 @@
 """Recognizes cron schedules that are valid, but that other schedulers or many people understand differently.
 
 Each check returns a `ScheduleAmbiguity`, or None if it finds nothing. The module `cron` turns the results into warnings
-for the author of a job. The schedule is neither refused nor reinterpreted, because stored jobs rely on its present
-meaning.
+for the author of a job. An ambiguous schedule is neither refused nor reinterpreted, because jobs that are already
+stored rely on the way it is read now.
 
 Metronome, which some messages mention, is the job scheduler of DC/OS. This Marathon accepts Metronome's job
 definitions.
@@ -86,6 +86,8 @@ def _check_both_day_fields(line: _CronLine) -> ScheduleAmbiguity | None:
 
     meaning = "runs when the day of the month OR the day of the week matches, as in cron; Metronome requires both"
     by_day, by_weekday = line._replace(weekday="*"), line._replace(day="*")
+    # If the days are exactly one week of the month and there is a single weekday, cron's `#` can require both: days
+    # 8-14 and MON become `MON#2`. Otherwise the job's command has to check the weekday itself.
     if line.day in _WEEKS and line.weekday.isalnum():
         how_to_require_both = f"write {by_weekday._replace(weekday=f'{line.weekday}#{_WEEKS[line.day]}')}"
     else:

@@ -36,7 +36,10 @@ class Effects:
         self._prober = prober
         self._calls: asyncio.Queue[Coroutine[Any, Any, object]] = asyncio.Queue()
         self.probed: Callable[[Probe, ProbeResult], None]
-        """The core's callback for the results of probes. It is set once the core has been created."""
+        """The core's callback, which is called with each finished probe and its result.
+
+        The attribute is assigned later, once the core has been created.
+        """
 
     async def run(self) -> None:
         """Send the queued calls to the master one at a time, forever.
@@ -56,7 +59,7 @@ class Effects:
     async def _accept(
         self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float
     ) -> None:
-        """Perform operations on offers, and decline the offers if the master refuses that."""
+        """Perform operations on offers. If the master rejects the call, decline the offers and raise the error."""
         try:
             await self._scheduler.operate(offers, operations, refuse_seconds=refuse_seconds)
         except RefusedError:
@@ -69,9 +72,10 @@ class Effects:
 
     def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
         agent = None if agent_id is None else AgentID(agent_id)
-        # This empty write only delays the kill until all earlier writes have been stored, including the decision to
-        # kill. Suppose that the kill were sent first, and this leading Marathon died. The next leader would not know of
-        # the kill, would count the task as serving, and might stop other tasks too.
+        # The writer calls the callback once all earlier writes have been stored. So this empty write delays the kill
+        # until the decision to kill is in the store. Without the delay, the kill could be sent just before this
+        # Marathon dies. The next leader would not know of the kill, would count the task as serving, and might stop
+        # other tasks too.
         self._writer.write({}, lambda: self._calls.put_nowait(self._scheduler.kill(TaskID(task_id), agent, policy)))
 
     def revive(self) -> None:

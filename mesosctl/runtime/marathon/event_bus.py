@@ -44,7 +44,7 @@ _TREE_KEYS = ("original", "target")
 """The keys of a deployment's plan that hold the tree of groups before and after the change."""
 _encode = msgspec.json.Encoder().encode
 EncodedSpecs = dict[int, tuple[App | Pod, msgspec.Raw]]
-"""Apps and pods with their JSON, by the `id()` of the Python object."""
+"""Encoded apps and pods. The key is the `id()` of the Python object, and the value is the object with its JSON."""
 
 
 class EncodedGroup(NamedTuple):
@@ -115,7 +115,10 @@ class Bus:
         """The JSON that `encode_tree_in_advance` has computed for the next plan."""
 
     def publish(self, event: Event) -> None:
-        """Send an event to all subscribers that want it. The full and the light form are each encoded at most once."""
+        """Send an event to all subscribers that want it.
+
+        The event is encoded at most twice: once in full, and once in the light form.
+        """
         kind = event["eventType"]
         json_by_light: dict[bool, bytes] = {}
         for subscription in self._subscriptions:
@@ -162,7 +165,8 @@ class Bus:
 
         trees: tuple[EncodedGroup, ...] = ()
         for name in _TREE_KEYS:
-            # The second tree can also reuse the JSON of the first.
+            # Each tree can reuse JSON from the previous plan's trees. The second tree can also reuse JSON from the
+            # first.
             trees += (_encode_group(plan[name], trees + self._trees, self._prepared),)
         self._trees, self._prepared = trees, {}
         return plan | {name: tree.json for name, tree in zip(_TREE_KEYS, trees, strict=True)}
@@ -196,6 +200,7 @@ def _encode_group(group: Group, earlier_encodings: Sequence[EncodedGroup], prepa
         ]
         groups[group_id] = _encode_group(subgroup, known_subgroups, prepared)
 
+    # Convert only the group's own fields, and then add its contents, which are already JSON.
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {
         "apps": [encode_or_reuse(app) for app in group.apps.values()],
         "groups": [subgroup.json for subgroup in groups.values()],

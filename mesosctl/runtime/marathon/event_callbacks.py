@@ -1,7 +1,7 @@
 """Posts Marathon's events to webhooks, if Marathon runs with `--event_subscriber http_callback`.
 
-Each subscribed URL gets all events, in order. An event that a URL refuses is not sent again, and a URL that is too slow
-misses some events. In contrast, `/v2/events` disconnects a client that is too slow.
+The events are posted to each subscribed URL in order. An event that a URL refuses is not sent again. A URL that answers
+too slowly misses some events, but stays subscribed.
 """
 
 from __future__ import annotations
@@ -61,7 +61,8 @@ class Callbacks:
         in between.
         """
         while True:
-            # No kinds means all events, and `light=False` means that deployment plans are complete.
+            # Subscribe to all event types (an empty `kinds`), and to the full form of each event, not the shortened
+            # "light" form.
             subscription = self._bus.subscribe(kinds=frozenset(), light=False)
             try:
                 while (event := await subscription.next()) is not None:

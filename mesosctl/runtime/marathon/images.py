@@ -27,8 +27,9 @@ class NeededImages:
         self._marathon = marathon
         self._archive = archive
         self._cached_images: dict[str, tuple[RunSpec, frozenset[str]]] = {}
-        """For each app or pod id: the definition that was last examined, and the set of its current and previous
-        images.
+        """The cached images of each app or pod, by its id.
+
+        The value is a pair: the definition that was examined, and the set of its current and previous images.
         """
 
     async def answer(self, data: bytes) -> bytes | None:
@@ -52,10 +53,10 @@ class NeededImages:
         self._cached_images = cached_images
 
         needed = {image for _, images in cached_images.values() for image in images}
-        # Each job is defined as an app.
+        # Add the images of the jobs. Internally, each job has an app definition.
         needed.update(*map(_list_images, self._marathon.jobs.apps))
-        # During a deployment, instances of older versions may still be running. Cancelling the deployment returns to
-        # those versions.
+        # During a deployment, instances of older versions may still be running. Their images are needed too, because
+        # cancelling the deployment returns to those versions.
         for progress in self._marathon.deployments:
             for id in progress.deployment.affected:
                 needed.update(*(_list_images(instance.app) for instance in self._marathon.instances(id)))

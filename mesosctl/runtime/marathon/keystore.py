@@ -1,12 +1,12 @@
 """Reads the Java keystore that Marathon's `--ssl_keystore_path` names, without Java.
 
 Two formats are supported. PKCS #12, which keytool writes since Java 9, is read by the cryptography library. The older
-JKS is parsed here. In JKS, numbers are big-endian and passwords are UTF-16. A file consists of:
+JKS is parsed here. In JKS, numbers are big-endian and passwords are UTF-16. A file has three parts:
 
-- the magic number 0xFEEDFEED, a version, and the number of entries;
-- the entries, each with a kind, an alias and a time, followed by an encrypted key and its certificate chain (kind 1)
-  or by a trusted certificate (kind 2);
-- the SHA-1 digest of the password, a fixed text, and everything before the digest.
+1. A header, with the magic number 0xFEEDFEED, a version, and the number of entries.
+2. The entries. Each begins with its kind, an alias and a time. An entry of kind 1 continues with an encrypted key and
+   the key's certificate chain. An entry of kind 2 continues with a trusted certificate.
+3. A checksum: SHA-1(password + a fixed text + parts 1 and 2).
 
 `_decrypt_key` describes how a key is encrypted.
 """

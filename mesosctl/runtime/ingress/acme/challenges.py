@@ -1,8 +1,8 @@
 """Answers ACME's HTTP-01 challenges, which prove to a certificate authority that the ingress controls a host name.
 
-The ingress is an HAProxy on one or more hosts. When a host has ordered a certificate, the ACME server requests a URL
-with a token under that host name. HAProxy forwards the request to a Unix socket in its chroot, where `ChallengeServer`
-listens.
+The ingress is an HAProxy on one or more machines, the "ingress hosts". Suppose that one of them orders a certificate
+for www.example.com. The ACME server then requests http://www.example.com/.well-known/acme-challenge/TOKEN. HAProxy
+forwards that request to a Unix socket in its chroot, where `ChallengeServer` listens.
 
 DNS may send the ACME server to any ingress host, but only the host that placed the order knows the answer. So a host
 that does not know the token asks the other ingress hosts, its "peers".
@@ -43,7 +43,8 @@ class ChallengeServer:
     async def listen(self) -> AsyncIterator[None]:
         """Serve challenges at the socket in HAProxy's chroot while the `async with` block runs."""
         settings = self._settings()
-        socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)  # "empty" is HAProxy's chroot.
+        # The folder "empty" is HAProxy's chroot.
+        socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)
         runner = web.ServerRunner(web.Server(self._handle_challenge, access_log=None), shutdown_timeout=1)
         await runner.setup()
         try:
@@ -72,10 +73,10 @@ class ChallengeServer:
 
 
 def _keep_if_valid(answer: bytes, token: str) -> bytes:
-    """Return `answer` if it is a key authorization for `token`, and empty bytes otherwise.
+    """Return `answer` if it has the form of a valid answer for `token`, and empty bytes otherwise.
 
-    A key authorization is the token, a dot, and the 43 characters of the account key's thumbprint. The check makes sure
-    that no other data can leave the host through a challenge.
+    A valid answer (a "key authorization") is the token, a dot, and the 43 characters of the account key's thumbprint.
+    Checking the form makes sure that no other data can leave the host through a challenge.
     """
     return answer if re.fullmatch(rb"%s\.[\w-]{43}" % token.encode(), answer) else b""
 

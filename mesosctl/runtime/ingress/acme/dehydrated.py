@@ -1,8 +1,8 @@
 """Orders a TLS certificate from an ACME server by running `dehydrated`, the ACME client installed on the host.
 
-dehydrated is a shell script, so it is given as few rights and secrets as possible. It runs as HAProxy's user in a
-temporary folder, and reads nothing from `/etc/dehydrated`. It gets the host name only inside a signing request, and
-never sees the certificate's private key.
+dehydrated is a shell script, so it is given as few rights and secrets as possible. It runs as HAProxy's unprivileged
+user in a temporary folder, and reads nothing from `/etc/dehydrated`. It gets the host name only inside a signing
+request, and never sees the certificate's private key.
 """
 
 from __future__ import annotations
@@ -32,25 +32,23 @@ _LINK = re.compile(r"https://\S{1,2000}")
 _TEMPORARY_PARENT = "/tmp"
 """The parent of the temporary folders.
 
-It must be a place such as /tmp, whose whole path HAProxy's user may enter. A working directory below a closed folder is
-not enough, because dehydrated calls `mktemp`, and the Rust version of `mktemp` uses absolute paths.
+HAProxy's user must be allowed to enter every directory on the path to such a folder. Merely starting dehydrated inside
+the folder is not enough, because dehydrated calls `mktemp`, and the Rust version of `mktemp` uses absolute paths.
 """
+# Lines for dehydrated's configuration file, which is a bash script. They make dehydrated call OpenSSL through a wrapper
+# that discards the output of `openssl req -verify`. OpenSSL 3.2 and later print a result for that command, and
+# dehydrated before 0.7.2 mistakes the printed words for host names.
 _QUIET_OPENSSL = """\
 quiet_openssl() { if [[ "$1 ${2-}" == "req -verify" ]]; then openssl "$@" >/dev/null; else openssl "$@"; fi; }
 OPENSSL=quiet_openssl
-"""
-"""Lines for dehydrated's configuration that silence `openssl req -verify`.
-
-From version 3.2 on, OpenSSL prints the result of that command. dehydrated before 0.7.2 mistakes the printed words for
-host names.
 """
 
 
 class OrderError(Exception):
     """An order of a certificate has failed.
 
-    `kind` is `validation`, `rate-limit`, `unreachable`, `refused` or `host`. The last means a problem of this host.
-    `retry_after` is the least number of seconds to wait before the next attempt.
+    `kind` is `validation`, `rate-limit`, `unreachable` or `refused` for a problem with the ACME server, or `host` for a
+    problem on this machine. `retry_after` is the minimum number of seconds to wait before the next attempt.
     """
 
     def __init__(self, kind: str, reason: str, retry_after: int = 0) -> None:
@@ -116,7 +114,10 @@ class Dehydrated:
         return chain
 
     def challenge_answer(self, name: str, token: str) -> bytes:
-        """Return the answer to a challenge of an order in progress, or empty bytes if there is none."""
+        """Return the answer to a challenge of an order in progress, or empty bytes if there is no answer.
+
+        dehydrated writes the answer into the order's folder, as a file that is named after the token.
+        """
         with contextlib.suppress(KeyError, OSError):
             # HAProxy's user owns the folder, and could put a symbolic link or a FIFO there. Do not follow the link, and
             # do not block on the FIFO.
@@ -207,10 +208,10 @@ async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSetti
 
 
 def may_repeat(failed_runs: Sequence[str]) -> bool:
-    """Check whether to run dehydrated again at once, given the error output of each failed run so far.
+    """Return whether to run dehydrated again at once, given the error output of each failed run so far.
 
-    An ACME server may reject any nonce, and then expects the client to try again. dehydrated gives up instead, so the
-    whole run is repeated.
+    Every ACME request carries a nonce. The server may reject any nonce, and then expects the client to try again.
+    dehydrated gives up instead, so the whole run is repeated.
 
     A run that got as far as requesting the certificate may count against the server's rate limit. After two such runs,
     there is no further attempt.
@@ -222,10 +223,11 @@ def may_repeat(failed_runs: Sequence[str]) -> bool:
 def parse_failure(messages: str) -> OrderError:
     """Turn dehydrated's error output into an OrderError with the kind and the reason of the failure.
 
-    If the ACME server refused something, the output quotes the server's error response, either as JSON or with one
-    value per line. Otherwise the cause lies in the network or on this host.
+    If the ACME server refused something, the output quotes the server's error response. If the output has no such
+    response, the cause usually lies in the network or on this host.
     """
     problem = re.search(r"urn:ietf:params:acme:error:(\w+)", messages)
+    # The server's explanation is a JSON string. dehydrated prints it either as `"detail": "…"` or as `["detail"] "…"`.
     detail = re.search(r'"detail"\s*[]:]\s*("(?:[^"\\]|\\.)*")', messages)
 
     if problem:

@@ -28,7 +28,10 @@ log = logging.getLogger(__name__)
 MINUTE, HOUR, DAY = 60, 3600, 86400
 _PARALLEL_ORDERS = 4
 _MAX_WAIT_SECONDS = 7 * DAY
-"""The longest wait before a retry. It is also how long the record of a name that is no longer served is kept."""
+"""The longest wait before a retry.
+
+The record of a name that is no longer served is also kept for this long after its certificate has expired.
+"""
 _MAX_REPORTED_CHARACTERS = 400
 _replace = msgspec.structs.replace
 
@@ -101,11 +104,12 @@ class CertificateRenewal:
                 log.warning("ignoring %s, which cannot be read: %s", file, error)
 
     def select_names(self, hosts: Iterable[str], acme: AcmeSettings | None) -> dict[str, str]:
-        """Decide which of the served host names need an ACME certificate, and return their certificate chains by name.
+        """Decide which of the served host names need an ACME certificate, and return the chains that exist already, by
+        name.
 
-        A name needs an ACME certificate if the settings allow ordering it, and none of the user's own certificates
-        covers the name. `start_orders` later works on these names. A name that has no certificate yet is missing from
-        the result.
+        A name needs an ACME certificate if the settings allow an order for that name, and none of the user's own
+        certificates covers the name. These names are remembered for `start_orders`. A name that has no certificate yet
+        is missing from the result.
         """
         own_paths = acme.own_certificates if acme else ()
         covered = {name for path in own_paths for name in pem.read_host_names(Path(path).read_text())}
@@ -121,8 +125,8 @@ class CertificateRenewal:
     def start_orders(self, settings: IngressSettings) -> None:
         """Start the orders that are due, a few at a time, and delete the records that are no longer needed.
 
-        Call this only when HAProxy is running, because it must forward the ACME server's challenges. If the settings
-        have a new `acme_dir`, the records are moved there first. Raises OSError if the move fails.
+        Call this only when HAProxy is running, because HAProxy must forward the ACME server's challenges. If the
+        settings have a new `acme_dir`, the records are first moved to that directory. Raises OSError if the move fails.
         """
         if self._folder != settings.acme_dir and self._folder.exists():
             shutil.copytree(self._folder, settings.acme_dir, dirs_exist_ok=True)
@@ -186,8 +190,8 @@ class CertificateRenewal:
         """Check whether a certificate should be ordered now. `digest` identifies the current ACME settings."""
         record = self._get_record(name)
         if record.directory == acme.directory and now < record.renew_at:
-            # The certificate is from the configured server, and needs no renewal yet. So any failed attempts were made
-            # while the settings pointed to another server, and can be forgotten.
+            # The certificate is from the configured ACME server, and needs no renewal yet. The record can still show
+            # failed attempts if the settings pointed to another server for a while. Those failures no longer matter.
             if record.attempts:
                 self._records[name] = _replace(record, attempts=0, retry_at=0, failure="", reason="")
             return False
@@ -238,7 +242,8 @@ class CertificateRenewal:
         """Log a failed order, and return the record with that failure and the time of the next attempt."""
         wait_seconds = min(max(compute_retry_delay(record.attempts), error.retry_after), _MAX_WAIT_SECONDS)
         log.warning("the order for %s failed, next attempt in %d min: %r", name, wait_seconds // MINUTE, str(error))
-        # Keep the stored `attempted_with`, because `retry_now` may have cleared it while the order was running.
+        # `retry_now` may have cleared `attempted_with` in `_records` while the order was running. Copy the field from
+        # there, so that the request for an immediate retry is not lost.
         record = _replace(record, attempted_with=self._records[name].attempted_with)
         return _replace(record, retry_at=self._clock() + wait_seconds, failure=error.kind, reason=str(error))
 
