@@ -120,15 +120,15 @@ class Bus:
         The event is encoded at most twice: once in full, and once in the light form.
         """
         kind = event["eventType"]
-        json_by_light: dict[bool, bytes] = {}
+        json_by_form: dict[bool, bytes] = {}
         for subscription in self._subscriptions:
             if subscription.wants(kind):
                 light = subscription.light
-                if light not in json_by_light:
+                if light not in json_by_form:
                     plan = event.get("plan")
                     content = event | {"plan": self._encode_plan(plan, light)} if plan else event
-                    json_by_light[light] = _encode(content)
-                subscription.put(kind, json_by_light[light])
+                    json_by_form[light] = _encode(content)
+                subscription.put(kind, json_by_form[light])
 
     def publish_now(self, kind: str, **fields: Any) -> None:
         """Publish an event of type `kind` with these fields and the current time."""
