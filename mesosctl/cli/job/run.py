@@ -1,8 +1,9 @@
 """The commands `mesosctl job run`, which starts a job on Marathon, and `mesosctl job logs`, which prints its output.
 
 A job is a command or an image that runs until it exits. Each execution of a job is a *run*. `job run` either starts a
-stored job, or creates a temporary job from `--cmd` or `--image`. It never asks for confirmation, but
-`ignored_yes_option` lets a script pass `--yes` anyway.
+stored job, or creates a temporary job from `--cmd` or `--image`.
+
+`job run` never asks for confirmation, but `ignored_yes_option` lets a script pass `--yes` anyway.
 """
 
 from __future__ import annotations
@@ -69,8 +70,8 @@ def run(
     treat_termination_as_interrupt()
     code = perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
-    # `view.failed` is the status of the run if the run has failed. Exit with the job's own exit code, which may be any
-    # number.
+    # If the run has failed, `view.failed` holds its status. Exit with the job's own exit code. That code may be any
+    # number, so it cannot be returned as an `ExitCode`.
     if view.failed:
         raise click.exceptions.Exit(view.failed.exit_code or ExitCode.FAILED)
     return code

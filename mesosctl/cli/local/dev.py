@@ -33,6 +33,7 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
     if context.invoked_subcommand:
         return None
     if dry_run:
+        # This raises an error if a cluster is already running, as the real command would.
         cluster.refuse_second_cluster()
         return show_would_change("start a master, an agent and Marathon on this machine")
 

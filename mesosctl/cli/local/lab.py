@@ -109,6 +109,7 @@ def up(
             return ExitCode.OK
         return show_would_change(f"create the lab {name} with {plural(hosts, 'host')}", output)
 
+    # A "baked" image has Docker, Java and the other packages preinstalled.
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
     with _show_progress() as progress:
         new_lab = labs.up(name, hosts, kind, progress, operating_system)
@@ -162,7 +163,10 @@ def list_(output: str) -> None:
 
 
 def _show_labs(existing: Sequence[labs.Lab]) -> None:
-    """Print a table with a row for each host of each lab. A lab without hosts gets one row that says "left over"."""
+    """Print a table with a row for each host of each lab.
+
+    If a lab still exists but has no hosts, it gets one row that says "left over".
+    """
     rows: list[tuple[str, ...]] = []
     for listed_lab in existing:
         for host in listed_lab.hosts:

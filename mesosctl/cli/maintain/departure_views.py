@@ -91,8 +91,8 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Update, outcome: Outcome) -> None:
-        # Only a secured cluster has a `vault`, which holds its certificates and passwords. `exposed_to` lists the hosts
-        # that once held a password which is still in use.
+        # Only a secured cluster has a `vault`, which holds its certificates and passwords. `exposed_to` lists former
+        # hosts that have seen some of the current passwords. If this host is listed, those passwords should be rotated.
         vault = self.cluster.vault
         needs_rotation = vault is not None and self.host in vault.exposed_to
         echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}")
@@ -156,11 +156,11 @@ def _show_restarts(plan: Update) -> None:
 def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
     """Print the restarts that involve the new host.
 
-    The other restarts are predicted by dry runs on the hosts. A dry run cannot predict these: the new host has no
-    services yet, and mesosctl cannot examine the host until its SSH host key is trusted.
+    `_show_restarts` prints the restarts that dry runs on the hosts have predicted. A dry run cannot cover the new host.
+    That host has no services yet, and mesosctl cannot even examine it until its SSH host key is trusted.
     """
     new, old = plan.new, plan.departure.host
-    # `plan.host_keys` is not empty if the new host's keys are not trusted yet.
+    # `plan.host_keys` has the new host's SSH keys only if mesosctl does not trust them yet.
     is_unexamined_agent = plan.host_keys and new.has(Role.AGENT)
     if is_unexamined_agent and cluster.proxy.configured and cluster.proxy.tools.docker:
         echo(f"  docker will restart on {new.name} for the proxy, if it already runs there")
@@ -225,7 +225,7 @@ def _show_kept_volumes(plan: Departure) -> None:
 def _show_departed(cluster: Cluster, name: str, result: str) -> None:
     """Print the credentials that were revoked, the line `result`, and what to do next.
 
-    `cluster` is the cluster as it was before the operation, so it still includes the host `name`.
+    `cluster` describes the state before the operation, so it still includes the removed host `name`.
     """
     revoked = find_revoked_secrets(cluster, cluster.host(name))
     if revoked and (what := _describe_revoked(revoked)):

@@ -1,11 +1,11 @@
 """Options and output that are shared by the commands that drain an agent: `drain`, `remove`, `replace` and `patch`.
 
 To drain an agent is to move its tasks to other agents. This module prints the plan for a drain as text, and converts
-the plan for JSON or YAML output. The plan is a `Moves`, with these parts:
+the plan for JSON or YAML output. The plan is an object of the class `Moves`, with these attributes:
 
-- `moves` has a `Move` for each app or pod with tasks on the agent. In a `Move`, `replaced` lists the tasks that get a
-  replacement before they are stopped, and `killed` counts the tasks that do not.
-- `runs` lists the runs of jobs that are active on the agent.
+- `moves` has a `Move` for each app or pod with tasks on the agent. `Move.replaced` lists the tasks that get a
+  replacement before they are stopped. `Move.killed` counts the tasks that are stopped without a replacement.
+- `runs` lists the job runs (executions of a job) that are active on the agent.
 - `others` lists the frameworks other than Marathon that have tasks on the agent.
 """
 
@@ -27,7 +27,7 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 host_options = run_options_without("limit", "timeout", "output")
 """The usual options for working on hosts, except --limit, --timeout and --output.
 
-The commands either do not support these three, or define them differently.
+The commands that drain an agent either do not support these three options, or define them differently.
 """
 timeout_option = click.option(
     "--timeout",

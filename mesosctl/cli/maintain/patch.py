@@ -1,8 +1,9 @@
 """The commands `mesosctl patch` and `mesosctl reboot`, which update and reboot hosts while the apps keep running.
 
-Both commands run the operation in `operations/patch/`, and `PatchView` prints its plan and outcome. The plan has one
-`Turn` for each host. `turn.needs` lists the host's pending updates, and tells whether it needs a reboot. Before a
-reboot, the host's agent is *drained*: its tasks move to other agents, as described by `turn.moves`.
+Both commands run the operation in `operations/patch/`, and `PatchView` prints the operation's plan and outcome. The
+plan has one `Turn` for each host, which describes the work on that host. `turn.needs` lists the host's pending updates,
+and tells whether the host needs a reboot. Before a reboot, the host's agent is *drained*: its tasks move to other
+agents, as described by `turn.moves`.
 """
 
 from __future__ import annotations
@@ -107,6 +108,7 @@ def _build_turn_document(turn: Turn) -> Fields:
         "host": turn.host.name,
         "updates": turn.needs.updates,
         "reboot": turn.needs.reboot,
+        # The apps with instances that cannot move to another host, and will therefore be down during the reboot.
         "down": turn.apps_losing_pinned_instances,
         "job_runs": build_runs_document(turn.moves),
     }
@@ -136,7 +138,11 @@ def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
 
 
 def _describe_work(turn: Turn) -> str:
-    """Describe what will be done on a host: updates, a reboot, or only ending the drain of its agent."""
+    """Describe what will be done on a host.
+
+    The host may get updates, a reboot, or both. If it needs neither, an interrupted run has left its agent drained, and
+    the agent only has to be returned to service.
+    """
     # `needs.reboot` is the reason for a reboot, or "" if none is needed. The reason is `ON_REQUEST` if the operator has
     # simply asked for a reboot.
     needs = turn.needs

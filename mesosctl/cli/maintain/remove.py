@@ -2,9 +2,11 @@
 
 The work is done in `operations/hosts/`, and `departure_views` prints the plans and results.
 
-Both commands also handle a host that the inventory file no longer lists. That can have two reasons. An interrupted
-`remove` or `replace` may have deleted the entry (`has_left_inventory`), and then only the other hosts remain to be
-updated. Or the operator has deleted the entry by hand, and then the entry is restored first.
+Both commands also accept a host that the inventory file no longer lists. There are two such cases:
+
+- An interrupted `remove` or `replace` has already deleted the host's entry (`has_left_inventory`). Only the other hosts
+  remain to be updated.
+- The operator has deleted the entry by hand. The entry is restored first, and the host is then removed as usual.
 """
 
 from __future__ import annotations
@@ -109,13 +111,14 @@ def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dr
 
 
 def _restore_inventory_entry(session: Session, name: str) -> bytes | None:
-    """If the operator has deleted a member from the inventory, add it again, so that it can be removed properly.
+    """If the operator has deleted a host from the inventory by hand, add it again, so that it can be removed properly.
 
-    Only the session's copy of the inventory is changed. The host's settings come from the cluster record, a list of
-    members that the cluster's servers keep. `session.catch_up` fetches that record. Any other members that are missing
-    from the inventory are added too, with a warning.
+    Only the session's copy of the inventory is changed. The host's settings come from the cluster record, a list of the
+    cluster's hosts (its members) that is stored in the cluster itself. `session.catch_up` fetches that record. Any
+    other members that are missing from the inventory are added too, with a warning.
 
-    Return the text of the restored inventory, or None if the host is still listed or is not a member.
+    Return the text of the restored inventory. Return None if the inventory still lists the host, or if the record does
+    not know the host.
     """
     record = None if session.cluster.has_host(name) else session.catch_up()
     relisted = membership.relist_members(session.cluster, record, name) if record else None

@@ -77,8 +77,8 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
 class StopView(ReportView[StopPlan, Outcome]):
     """The view of `stop-cluster`.
 
-    Besides the plan, it prints what will stop working (`outages`). It also warns if tasks will be killed once the
-    services have been stopped for some time (`deadlines`).
+    The view prints the usual plan, and then what will stop working (`plan.outages`). Some clusters kill their tasks if
+    the services stay stopped for too long. `plan.deadlines` has the warnings about that.
     """
 
     def show_plan(self, plan: StopPlan, *, dry_run: bool) -> None:

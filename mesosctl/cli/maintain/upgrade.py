@@ -3,8 +3,9 @@
 An upgrade starts with a "canary": a host that gets the new version first, and must work before the others follow. The
 hosts keep the previous version for `rollback` until the upgrade is "finalized" with `upgrade --finalize`.
 
-The work is done in `operations/upgrade/`. The views here (see `cli/view.py`) print the plans, and advise what to run
-next. In a plan, `before` is the present status of each host, and `report` is the result of a dry run.
+The work is done in `operations/upgrade/`. Each command has a view class that prints the plan, and advises what to run
+next. The base class also prints a summary of what happened on the hosts, if `has_summary` returns True. In a plan,
+`before` is the current status of each host, and `report` is the result of a dry run.
 """
 
 from __future__ import annotations
@@ -117,15 +118,15 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
 
 
 class RollbackView(ReportView[RollbackPlan, Outcome]):
-    """The view of `rollback`. Its plan warns about the features that the previous version lacks."""
+    """The view of `rollback`. It warns about the features that the previous version lacks."""
 
     def show_plan(self, plan: RollbackPlan, *, dry_run: bool) -> None:
         """Print the versions that will be restored, and warn about what will stop working."""
         for line in versions.format_rollback_changes(plan.before, plan.former):
             echo(line, wrap=True)
 
-        # `plan.former` describes the previous version. `without_trash` lists the agents on which that version has no
-        # trash, the place where an agent keeps destroyed volumes for a while.
+        # Agents keep destroyed volumes in a trash folder for a while, but old versions lack that feature. `plan.former`
+        # describes the previous version, and `without_trash` lists the agents that would lose the feature.
         if agents := list(plan.former.without_trash):
             self.session.warn(
                 f"{host_list(agents, width=60)}: the previous version has no trash. Destroyed volumes will be deleted "
@@ -149,8 +150,8 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
     """The view of `upgrade --finalize`."""
 
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
-        # `plan.upgraded` has the status of the hosts. It is empty if no host has kept a previous version, so that there
-        # is nothing to finalize.
+        # `plan.upgraded` has the status of the hosts. It is empty if there is nothing to finalize, because no host has
+        # kept a previous version.
         if plan.upgraded:
             for line in versions.format_current_versions(self.cluster, plan.upgraded):
                 echo(line, wrap=True)
@@ -198,7 +199,7 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
     for note, names_concerned in plan.notes.items():
         echo(f"{host_list(names_concerned, width=60)}: {note}", wrap=True)
     # Hosts keep only one previous version. If an earlier upgrade has not been finalized, this upgrade overwrites the
-    # version that was kept for its rollback.
+    # version that was kept for rolling back that earlier upgrade.
     if plan.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True)
     echo(versions.describe_canaries(plan.canaries), wrap=True)
