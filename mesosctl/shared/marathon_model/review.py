@@ -1,16 +1,18 @@
 """Reviews a change to apps, pods, groups or jobs, and builds the `Verdict` that a dry run returns.
 
-A verdict describes the consequences of the change, and lists problems (`Finding`) of three kinds. A refusal means that
-Marathon rejects the change. A mistake is valid but probably unintended, so the user must accept it explicitly. A
-warning only informs the user.
+A verdict describes the consequences of the change, and lists its problems as `Finding` objects of three kinds:
 
-The checks in the package `mistakes` report each problem as a `Notice`. This module decides whether the notice becomes a
-mistake or a warning. In general, only a problem that the change introduces can be a mistake. To find out whether a
-problem is new, the checks run on both the old and the new definition.
+- A refusal means that Marathon rejects the change.
+- A mistake is valid but probably unintended, so the user must accept it explicitly.
+- A warning only informs the user.
 
-Unknown and ignored fields cannot be compared in this way, because Marathon does not store them. `check_lost_fields`
-finds such fields in the submitted JSON, and they count as new whenever the app changes. So applying an unchanged file
-again gives only a warning, unless the field is misspelt.
+The checks in the package `mistakes` report each problem as a `Notice`. This module converts each notice to a finding,
+and decides whether it is a mistake or a warning. In general, only a problem that the change introduces can be a
+mistake. To find out whether a problem is new, the checks run on both the old and the new definition.
+
+That comparison is impossible for unknown and ignored fields. They are "lost": Marathon does not store them, so the old
+definition never has them. `check_lost_fields` finds such fields in the submitted JSON, and they count as new whenever
+the app changes. So applying an unchanged file again gives only a warning. A misspelt field is always a mistake.
 """
 
 from __future__ import annotations
@@ -133,15 +135,16 @@ class ChangeReview:
                     id, self._run_checks(before, old), self._run_checks(after, new), consequences
                 )
 
-                # The consequences also list the fields that have no effect. The findings just recorded are about such
-                # fields, except for the codes in `RISKS`. Those codes warn of fields that do take effect, but are
-                # risky.
+                # The consequences also list the fields that have no effect. Most of the findings that were just
+                # recorded are about such fields. Findings with a code in `RISKS` are skipped, because they are about
+                # fields that do take effect.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
                 ineffective_fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
                 consequences = replace(consequences, without_effect=tuple(ineffective_fields))
 
-                # Look for two risks to data. A new, empty volume may get clients from a virtual IP that already serves
-                # data. And an instance that moves to another host leaves its host directories behind.
+                # Look for two risks to data. First, an app with a new, empty volume may join a virtual IP, and get the
+                # clients of an app that has the real data. Second, an instance that moves to another host leaves its
+                # host directories behind.
                 if consequences.action != "none":
                     data_notices = chain(volume_check.check_new_volumes(before, after), check_host_paths(after))
                     self._record_notices(id, data_notices, is_introduced=True)
@@ -216,9 +219,10 @@ class ChangeReview:
     def _record_compared_notices(
         self, id: str, before: Iterable[Notice], after: Iterable[Notice], consequences: Consequences
     ) -> None:
-        """Record the notices about a new definition (`after`) by comparing them with the old definition's (`before`).
+        """Record the notices about a new definition (`after`) as mistakes or warnings.
 
-        A notice can become a mistake only if it is missing from `before`. All other notices become warnings.
+        `before` has the notices about the old definition. A notice can become a mistake only if it is missing from
+        `before`. All other notices become warnings.
         """
         old_keys = set(map(_make_comparison_key, before))
         for notice in after:
@@ -241,7 +245,7 @@ def _escalate_for_lost_url(notice: Notice, consequences: Consequences) -> Notice
     """Turn a notice about a label into a mistake, because the same change takes a URL out of service.
 
     A new label without effect is usually harmless, but here it may be why the URL disappears. The returned notice names
-    that URL in its message.
+    that URL in its message. A notice's code determines whether it is a mistake, so a harmless code is replaced.
     """
     code = notice.code if notice.is_mistake else Code.NOT_SERVED
     return notice._replace(

@@ -21,14 +21,18 @@ from mesosctl.shared.marathon_model.group import RunSpec, is_well_formed, parent
 from mesosctl.shared.marathon_model.pod import Pod
 
 MAX_SECRET_BYTES = 64 * 1024
-"""The largest size of a secret's value. The value is sent with every task launch, and must fit into an environment
-variable.
+"""The largest size of a secret's value.
+
+The value is sent with every task launch, and must fit into an environment variable.
 """
 SECRETS_OFF = "secrets are turned off; set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
 _LONGEST_NAME = 255
 _LAST_PART = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 _TASK_OUTPUT_PATH = re.compile(r"std(out|err)([./]|$)")
-"""Matches the files with a task's output, and their rotated copies. Every user may read those."""
+"""Matches the files with a task's output, and their rotated copies.
+
+Every user may read these files, so a secret must not be mounted there.
+"""
 
 
 class SecretUse(NamedTuple):
@@ -55,7 +59,7 @@ def secret_name_problem(source: str) -> str | None:
     *groups, last = secret_name(source).split("/")
     if len(secret_name(source)) > _LONGEST_NAME:
         return f"may have at most {_LONGEST_NAME} characters"
-    # A group must not be empty, `.` or `..`, all of which `is_well_formed` allows.
+    # `is_well_formed` accepts an empty group name, `.` and `..`. The test with `strip` refuses these three.
     has_valid_groups = all(group.strip(".") and is_well_formed(f"/{group}") for group in groups)
     if not _LAST_PART.fullmatch(last) or not has_valid_groups:
         return "must look like shop/db-password: the id of a group, then a name of letters, digits and . _ -"

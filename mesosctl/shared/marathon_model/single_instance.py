@@ -41,7 +41,10 @@ def with_implied_strategy(app: App, old: App | None) -> App:
 def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Finding]:
     """Yield a warning about what happens to a single-instance app if its host is lost.
 
-    `before` and `after` are its definitions before and after a change. `before` is None for a new app.
+    If the app's strategy allows a replacement, warn that the app may run twice. Otherwise, if the app is new, warn that
+    it will not be replaced.
+
+    `before` and `after` are the app's definitions before and after a change. `before` is None for a new app.
     """
     if not is_single_instance(after):
         return

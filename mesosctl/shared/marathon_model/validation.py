@@ -45,18 +45,19 @@ from mesosctl.shared.patterns import PatternError, check_pattern
 
 MAX_INT = 2**31 - 1
 LARGEST_AMOUNT = 2**53
-"""The largest amount of a resource, such as megabytes. Mesos stores amounts as doubles, which lose precision above
-2**53.
+"""The largest amount of a resource, such as megabytes.
+
+Mesos stores amounts as doubles, which lose precision above 2**53.
 """
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 _LONGEST_ID = 198
-"""The most characters in an id.
+"""The most characters in an app's id.
 
-A task's directory is named after the task, and a directory name may have at most 255 characters. This limit leaves room
-for the task names of earlier mesosctl releases, which were `<id>.instance-<UUID>._app.<number>`.
+A task's directory is named after the task, and a directory name may have at most 255 characters. Earlier releases of
+mesosctl named a task `<id>.instance-<UUID>._app.<number>`, and this limit leaves room for such a name.
 """
 _EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
-"""Matches `//cmd`, which is Marathon's name for the default executor, a path, or the empty string."""
+"""Matches the valid values of `executor`: the empty string, a path, or `//cmd` (the default executor)."""
 SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
 NO_COMMAND = Violation("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
 _MINIMA = {
@@ -526,6 +527,7 @@ def validate_group(
         old = collect_run_specs(before)
         for id, spec in collect_run_specs(root).items():
             is_changed = id in old and spec is not old[id]
+            # A "resident" app or pod has persistent volumes.
             if is_changed and old[id].resident:
                 violations.extend(volume_violations(old[id], spec, get_volume_sizes(old[id])))
     return violations

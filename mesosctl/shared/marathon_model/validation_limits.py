@@ -256,9 +256,9 @@ def _measure_combined_sizes(item: Limited) -> Iterator[_Measurement]:
 
 
 def _measure_volume_names(spec: RunSpec) -> Iterator[_Measurement]:
-    """Yield the length of the id plus each persistent volume's name, whether or not it is over the limit.
+    """Yield a measurement for each persistent volume, whether or not it is over the limit.
 
-    The length is the size in bytes of the app's or pod's id plus the volume's name.
+    The amount is the number of bytes in the id of the app or pod, plus the number of bytes in the volume's name.
     """
     if isinstance(spec, Pod):
         names = {f"/volumes({i})/name": volume.name for i, volume in enumerate(spec.volumes) if volume.persistent}
@@ -301,7 +301,7 @@ def _find_excess_in_changes(old: Group, new: Group, limits: ServerLimits) -> Ite
     """Yield the violations of each changed app, pod and group in the tree `new`, compared with the tree `old`."""
     if new is old:
         return
-    # A group without a version has not been stored yet. So there is no old group whose excess could be tolerated.
+    # A group without a version has not been stored yet, so it is checked as a new group, and no excess is tolerated.
     if new.dependencies != old.dependencies or not old.version:
         yield from _add_id_to_violations(new, find_excess(new, limits, old if old.version else None))
 
@@ -341,7 +341,8 @@ def _compute_totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     return {
         field_table.TOTAL_APPS: len(specs),
         field_table.TOTAL_GROUPS: len(groups) - 1,  # The root does not count.
-        # Cap each app's count, so that one stored app with a million instances does not leave the others without room.
+        # A stored app may be far above the limit for one app. Count it only up to that limit, so that it does not use
+        # up the total and block all other apps.
         field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
         field_table.TOTAL_DEPENDENCIES: _estimate_dependency_pairs(groups),
         field_table.TOTAL_PATTERNS: _measure_patterns(constrained),

@@ -84,10 +84,11 @@ def stamp_versions(
 ) -> Group:
     """Return the new tree with `version` set on each changed app, pod and group, and on the groups that contain them.
 
-    `restart` has the ids of apps that must be restarted. They get a new config version even if they are unchanged.
+    `restart` has the ids of apps that must be restarted. These apps get a new config version even if they are
+    unchanged.
 
-    `returned` has the ids of apps that a rollback has returned to an earlier definition. Such an app keeps the earlier
-    config version, so instances that still run the earlier definition are not restarted.
+    `returned` has the ids of apps that are being rolled back to an earlier definition. Such an app keeps the config
+    version of the earlier definition, so instances that still run that definition are not restarted.
     """
     if new is old and not restart:
         return old
@@ -107,14 +108,15 @@ def stamp_versions(
 def _stamp_spec(
     before: _Spec | None, spec: _Spec, version: str, restart: Collection[str], returned: Collection[str]
 ) -> _Spec:
-    """Return an app or a pod with its new `version` and `versionInfo`, or the stored one (`before`) if nothing changed.
+    """Return an app or a pod with its new `version` and `versionInfo`.
 
-    `restart` and `returned` are as for `stamp_versions`.
+    `before` is the stored definition, and is returned if nothing has changed. `restart` and `returned` are as for
+    `stamp_versions`.
     """
     if spec is before and spec.id not in restart:
         return spec
 
-    # Choose the config version. A new one restarts the instances.
+    # Choose the config version. A new config version restarts the instances.
     if spec.id in restart:
         config_changed_at = version
     elif spec.id in returned:
@@ -126,8 +128,8 @@ def _stamp_spec(
     else:
         return before
 
-    # An id that is too long for a DNS name is shortened, and gets a hash. Before mesosctl 0.4 such an id was only
-    # truncated. An app from that time keeps the truncated name as well, which is recorded by leaving this flag false.
+    # If an id is too long for a DNS name, the name is shortened and gets a hash. Before mesosctl 0.4 the name was only
+    # truncated. An app from that time has both names, and is marked by a false `hashedName`.
     has_hashed_name = is_shortened(spec.id) and not keeps_truncated_name(before or spec)
     # The flag `neverRoot` keeps an app's tasks from running as root. It may change only together with the
     # configuration, so otherwise it is copied from the stored definition.
