@@ -133,8 +133,8 @@ def _stamp_spec(
     has_hashed_name = is_shortened(spec.id) and not keeps_truncated_name(before or spec)
     # The flag `neverRoot` keeps an app's tasks from running as root. It may change only together with the
     # configuration, so otherwise it is copied from the stored definition.
-    deciding_spec = before if before is not None and same_config(before, spec) else spec
-    is_never_root = isinstance(deciding_spec, App) and deciding_spec.is_never_root
+    flag_source = before if before is not None and same_config(before, spec) else spec
+    is_never_root = isinstance(flag_source, App) and flag_source.is_never_root
     is_strategy_explicit = spec.versionInfo is not None and spec.versionInfo.statesStrategy
 
     info = AppVersionInfo(
