@@ -24,9 +24,10 @@ class InvalidSettings(MesosctlError):
 
 @frozen()
 class _Tag:
-    """The position of a start tag: the offsets of its first byte and of the byte after it.
+    """The position of a start tag in the file.
 
-    `empty` is true for a self-closing tag such as `<proxies/>`.
+    `start` is the offset of the tag's first byte, and `end` is the offset just after its last byte. `empty` is true for
+    a self-closing tag such as `<proxies/>`.
     """
 
     start: int
@@ -57,6 +58,8 @@ def merge(existing: str, proxies: str) -> str:
 
     positions = _locate_elements(data)
     text = f"\n{proxies}".encode()
+    # Each edit is (start, end, replacement). If the file has `<proxies>`, delete our old elements and insert the new
+    # elements there. Otherwise insert a whole `<proxies>` element.
     if positions.proxies:
         edits = [(start, end, b"") for start, end in positions.ours]
         edits.append(_insert_after_start_tag(data, positions.proxies, text, b"\n  </proxies>"))
@@ -143,7 +146,8 @@ def _locate_elements(data: bytes) -> _Positions:
 
 def _scan_start_tag(data: bytes, start: int) -> _Tag:
     """Return the start tag that begins at the offset `start`. A `>` inside a quoted attribute does not end it."""
-    quote = 0  # the byte that has opened the current attribute value, or 0 outside of one
+    # The quote character that has opened the current attribute value, or 0 outside an attribute value.
+    quote = 0
     offset = start
     while quote or data[offset] != ord(">"):
         if quote:

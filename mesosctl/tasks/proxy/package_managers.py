@@ -1,11 +1,10 @@
 """Sets the proxy of apt, dnf and yum.
 
-The proxy applies to all repositories. (docs/install-guide.md, which describes the manual setup, configures only one
-repository.) For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5).
+The proxy applies to all repositories. For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5).
 
-The module also serves three commands. `proxy show` compares the settings with the inventory, `proxy test` checks which
-addresses a package manager reaches through the proxy, and `init --from` reads the proxy of a host that was set up by
-hand. `TOOL`, at the end, registers all of this.
+The module also serves three commands. `proxy show` compares the settings with the inventory. `proxy test` checks which
+addresses a package manager reaches through the proxy. `init --from` reads the proxy of a host that was set up by hand.
+`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ DNF_CONF = {"dnf": "/etc/dnf/dnf.conf", "yum": "/etc/yum.conf"}
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the proxy settings of the host's package manager."""
+    """Return the desired state of the file, or block of lines, that sets the proxy of the host's package manager."""
     if facts.package_manager == "apt":
         return [_build_apt_file(cluster, facts)]
     if facts.package_manager in DNF_CONF:
@@ -53,7 +52,7 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
     if not content:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
 
-    # The URLs in the file contain the proxy's credentials, if it needs any.
+    # If the proxy requires a password, the URLs in the file contain that password.
     mode = "0600" if cluster.proxy.username else "0644"
     return File(path=APT_CONF, content=content, mode=mode, notify=("apt-lists",))
 
@@ -112,6 +111,9 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
         yield "http", match[1]
 
 
+# The part of `proxy show` that reads apt's settings, or dnf's on a host without apt. For apt, it extracts from
+# `apt-config dump` the proxy of each scheme, and then the hosts that are set to `DIRECT`. `tell` and `setting` are
+# functions of the surrounding script. Each reports a value to mesosctl.
 _SHOW_SCRIPT = r"""
 if command -v apt-config >/dev/null; then
 	tell tool apt
@@ -129,23 +131,19 @@ else
 	done
 fi
 """  # noqa: E501
-"""The part of `proxy show` that reads apt's settings, or dnf's on a host without apt.
 
-`tell` and `setting` are functions of the surrounding script. Each reports a value to mesosctl.
-"""
-
+# The part of `proxy test` that runs apt's downloader. `$1` is the address to test, and `$2` is the address's number,
+# which makes the temporary path unique. The shell function `run` runs a command without a network, so the command
+# fails. `saw` reports the command's output, which shows whether the command tried to reach the server or the proxy.
 _TRY_APT = r"""
 try_apt() {
 	run /usr/lib/apt/apt-helper -o Acquire::Retries=0 -o Acquire::http::Timeout=5 -o Acquire::https::Timeout=5 \
 		download-file "$1" "$_folder/apt.$2" | saw apt "$1"
 }
 """
-"""The part of `proxy test` that runs apt's downloader. `$1` is the address, and `$2` its number in the list.
 
-`run` runs a command without a network, so the command fails. `saw` reports the command's output, which shows whether
-the command tried to reach the server or the proxy.
-"""
-
+# The part of `proxy test` that runs dnf, with the address as its only repository. `sed` extracts the connection error
+# from dnf's log, and passes it to `saw`.
 _TRY_DNF = r"""
 try_dnf() {
 	run dnf --disablerepo='*' --repofrompath="mesosctl,$1" --enablerepo=mesosctl --setopt=timeout=5 --setopt=retries=1 \
@@ -153,7 +151,6 @@ try_dnf() {
 	sed -n 's/.*\[\(Could not [^]]*\|Failed to [^]]*\)\].*/\1/p' "$_folder/dnf.$2/dnf.librepo.log" 2>/dev/null | saw dnf "$1"
 }
 """  # noqa: E501
-"""The part of `proxy test` that runs dnf."""
 
 
 # `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the

@@ -3,9 +3,9 @@
 `mesosctl proxy set` and `proxy unset` use this module, because they must change only the proxy settings. `bootstrap`
 configures these services completely, and so does not need the module.
 
-Each function returns resources, which describe a host's desired state. They are the files with a service's proxy
-settings, and the service itself if it must restart to read them. No function installs a service, or starts a stopped
-service. `facts.enabled` lists the services that mesosctl has already enabled on the host.
+Each function returns resources, which describe a host's desired state. A `File` resource writes a service's proxy
+settings. A `Service` resource restarts the service if any of its files has changed. No function installs a service, or
+starts a stopped service. `facts.enabled` lists the services that mesosctl has already enabled on the host.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 
 
 def agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the agent's service, so that it restarts if its proxy variables have changed."""
+    """Return the resource for the agent's service. It restarts the agent if the proxy variables have changed."""
     if not (host.has(Role.AGENT) and _may_be_running(mesos_service.AGENT, facts)):
         return []
     return [mesos_service.agent_service(cluster, host, facts)]
@@ -62,6 +62,7 @@ def alertmanager_resources(cluster: Cluster, host: Host, facts: Facts) -> list[R
 def _may_be_running(service: str, facts: Facts) -> bool:
     """Return whether a service may be running.
 
-    `facts.running` is known only on hosts with systemd. So a service also counts if mesosctl has ever started it.
+    `facts.running` is known only on hosts with systemd. So a service also counts as running if mesosctl has ever
+    started it.
     """
     return service in facts.running or service in facts.started

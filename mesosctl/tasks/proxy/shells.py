@@ -1,10 +1,8 @@
 """Sets the proxy variables of login shells, such as `http_proxy`, in /etc/profile.d/proxy.sh.
 
-This automates the chapter "Proxy" of docs/install-guide.md.
-
 The module also serves three commands. `proxy show` compares the variables with the inventory. `proxy test` checks which
-addresses are reached through the proxy, by running curl and Python, which have no proxy settings besides the variables.
-`init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers all of this.
+addresses are reached through the proxy. It runs curl and Python for that, because both take their proxy from the
+variables. `init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -50,26 +48,23 @@ def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
 
 
+# The part of `proxy show` that reads the variables. It uses two functions of the surrounding script. `as_login` runs a
+# command with the variables of root's login shell, and `setting` reports a value to mesosctl. The inner shell gets a
+# variable's name as `$0`, and `eval` prints the value of that variable.
 _SHOW_SCRIPT = r"""
 for _key in http_proxy https_proxy ftp_proxy no_proxy; do
 	as_login sh -c 'eval "echo \"\${$0-}\""' $_key | setting profile $_key
 done
 """
-"""The part of `proxy show` that reads the variables.
 
-It uses functions of the surrounding script. `as_login` runs a command with the variables of root's login shell, and
-`setting` reports a value to mesosctl.
-"""
-
+# The part of `proxy test` that runs curl. The shell function `run` runs curl without a network, so curl fails. `saw`
+# reports curl's output, which shows whether curl tried to reach the server or the proxy.
 _TRY_CURL = r"""
 try_curl() { run curl -sv -o /dev/null --max-time 5 "$1" | saw curl "$1"; }
 """
-"""The part of `proxy test` that runs curl.
 
-`run` runs curl without a network, so curl fails. `saw` reports curl's output, which shows whether curl tried to reach
-the server or the proxy.
-"""
-
+# The part of `proxy test` that asks Python's urllib whether it would use the proxy for each address. Each printed line
+# begins with `$n saw`, which marks the line as a result for mesosctl.
 _TRY_PYTHON = r"""
 # Python's urllib tells its route without a request.
 try_python() {
@@ -87,7 +82,6 @@ for address in sys.argv[2:]:
 ' "$n" $addresses
 }
 """
-"""The part of `proxy test` that asks Python's urllib whether it would use the proxy for each address."""
 
 
 # `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the

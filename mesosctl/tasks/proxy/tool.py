@@ -106,9 +106,9 @@ class SettingsReader:
     is_always_installed: bool = False
     """If true, the script need not run `tell tool NAME`."""
     waits_for_restart: Callable[[Cluster, ProxyFiles, str, str, str], bool] | None = None
-    """Decides whether a setting differs from the declared one only because the program has not been restarted yet.
+    """Decides whether a setting differs from the inventory only because the program has not been restarted yet.
 
-    Its arguments are the cluster, the host's proxy files, the key, the actual value and the declared value.
+    The arguments are the cluster, the host's proxy files, the key, the actual value and the declared value.
     """
 
 
@@ -120,8 +120,9 @@ class ProbePhase(Enum):
     ONCE = auto()
     """Runs once, for a probe that tries all addresses itself."""
     ASK_SERVICE = auto()
-    """For a probe that only asks a service for its settings. It even runs on hosts where `run` cannot cut the
-    network.
+    """For a probe that only asks a service for its settings.
+
+    Such a probe does not use `run`, so it also works on hosts that cannot run a command without a network.
     """
 
 
@@ -151,7 +152,7 @@ class RouteProbe:
     is_reported_if_missing: bool = False
     """Whether `proxy test` mentions the program if it is not installed, instead of silently leaving it out."""
     reads_variables: bool = True
-    """Whether the program falls back to variables such as `http_proxy` if its tool is switched off in `proxy.tools`."""
+    """Whether the program uses variables such as `http_proxy` if its own settings are switched off in `proxy.tools`."""
     obeys_built_in_exceptions: bool = False
     """Whether the program must bypass the proxy for the addresses that mesosctl adds to `no_proxy` by itself.
 
@@ -202,7 +203,7 @@ class ProxyTool:
     `FileReverted` or an empty `Block` for each file, which restores what the host had before.
     """
     exposes_login_in: str = ""
-    """The names of the tool's files in which every user can read the proxy's credentials."""
+    """The tool's files that show the proxy's credentials to every user, as text for a warning."""
     find_warnings: Callable[[Cluster], list[str]] = lambda cluster: []
     """Returns a sentence for each setting that the tool cannot work with. It is called only if the tool is on."""
     readers: tuple[SettingsReader, ...] = ()

@@ -56,9 +56,9 @@ def _render_wget2rc(cluster: Cluster) -> str:
     proxy = cluster.proxy
     username, password = proxy.username or "", proxy_url.password(proxy)
 
-    # wget2 can take the proxy's URLs and `no_proxy` from the variables of login shells, but it needs the credentials in
-    # its file. That is the better way, because wget2 prints a warning if its file sets `no_proxy`. So the file gets all
-    # settings only if the variables are switched off (`tools.profile`).
+    # wget2 can take the proxy's URLs and `no_proxy` either from its file or from the variables of login shells. The
+    # variables are preferred, because wget2 prints a warning if its file sets `no_proxy`. So if the variables are
+    # switched on (`tools.profile`), the file gets only the credentials, which wget2 needs in its file.
     if proxy.tools.profile:
         return render(WGET2RC, http="", https="", no_proxy="", username=username, password=password)
 
@@ -73,10 +73,14 @@ def _render_wget2rc(cluster: Cluster) -> str:
 
 
 def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
-    """Return the settings that `proxy show` expects wget to have. Their names are the same as the shell variables'."""
+    """Return the settings that `proxy show` expects wget to have. They have the same names as the shell variables."""
     return shells.list_variables(cluster, files) | {"use_proxy": "on"}
 
 
+# The shell function that `_SHOW_SCRIPT` calls. It prints wget's settings in the syntax of a wgetrc. For the original
+# wget, it prints the wgetrc files. For wget2, it prints the variables of root's login shell (`as_login env`), and then
+# /etc/wget2rc. The last `sed` converts `http-proxy = "URL"` to `http_proxy = URL`, and inserts `***@` into the URL if
+# the file has credentials.
 _SHOW_FUNCTIONS = r"""
 # wget_settings: what wget reads, as a wgetrc has it. wget2 takes the variables of the login shell, and has a file of its
 # own, where credentials stand by themselves.
@@ -96,8 +100,9 @@ wget_settings() {
 }
 
 """  # noqa: E501
-"""The shell function that `_SHOW_SCRIPT` calls. It prints the settings of wget or wget2 in the syntax of a wgetrc."""
 
+# The part of `proxy show` that reads wget's settings. `has` tests whether a program is installed. `tell` and `setting`
+# each report a value to mesosctl.
 _SHOW_SCRIPT = r"""
 if has wget; then
 	tell tool wget
@@ -106,8 +111,10 @@ if has wget; then
 	done
 fi
 """
-"""The part of `proxy show` that reads wget's settings. `tell` and `setting` report a value to mesosctl."""
 
+# The part of `proxy test` that runs wget. The shell function `run` runs wget without a network, so wget fails. `saw`
+# reports wget's output, which shows whether wget tried to reach the server or the proxy. wget2 shows that only with
+# `--debug`. The debug output also lists passwords, so `grep` drops the lines with settings.
 _TRY_WGET = r"""
 # wget2 tells only in its debug output, which has all settings, passwords too, in lines with `name=`.
 try_wget() {
@@ -116,11 +123,6 @@ try_wget() {
 	run env XDG_DATA_HOME="$_folder" wget $_debug -O /dev/null --tries=1 --timeout=5 --no-hsts "$1" | grep -a -v ' name=' | saw wget "$1"
 }
 """  # noqa: E501
-"""The part of `proxy test` that runs wget.
-
-`run` runs wget without a network, so wget fails. `saw` reports wget's output, which shows whether wget tried to reach
-the server or the proxy.
-"""
 
 
 # `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the

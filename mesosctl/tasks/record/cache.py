@@ -1,11 +1,12 @@
-"""Caches the cluster record on the machine that runs mesosctl, for commands that contact no server.
+"""Caches the cluster record on the machine that runs mesosctl, for commands that work without contacting a host.
 
-The record is what the cluster's servers remember about the cluster: its members, their addresses and SSH host keys, and
-its certificates. The cache is in the cluster's local *state folder*, together with the users and the *vault* (the
-cluster's CA and passwords). `ClusterState` has the paths of the files in that folder.
+The *record* is a file that describes the cluster. It lists the cluster's hosts (its `members`) with their addresses and
+SSH host keys, and the cluster's certificates. Only some hosts keep a copy of the record: the *servers*, which run
+ZooKeeper or a Mesos master.
 
-`facts` is what each host has just reported, by host name. All functions raise MesosctlError if the state folder cannot
-be read or written.
+The cache is in the cluster's local *state folder*. That folder also holds the accounts of `mesosctl user`, and the
+*vault*, which is the cluster's CA and passwords. `ClusterState` has the paths of the files in the folder. All functions
+raise MesosctlError if the folder cannot be read or written.
 """
 
 from __future__ import annotations
@@ -37,9 +38,10 @@ from mesosctl.tasks.record import certificates, recall
 
 
 def refresh_from_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Update the state folder with the record, users and passwords that the servers have now.
+    """Update the state folder with the record, accounts and passwords that the servers have now.
 
-    This does not store any changes that the present run is only planning to make.
+    `facts` is what each host has just reported, by host name. Changes that the present run is only planning to make are
+    not stored.
     """
     if not recall.list_server_records(cluster, facts):
         return
@@ -53,8 +55,9 @@ def refresh_from_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         store_record(cluster, newest)
     users.store_users(cluster)
 
-    # If the hosts trust only CAs that are not in the local vault, that vault may belong to another cluster. It must
-    # then not be merged with the hosts' secrets.
+    # Merge the hosts' secrets into the local vault only if the vault is known not to conflict with the hosts: either
+    # the hosts trust no CA yet, or they trust one of the vault's CAs. Otherwise the vault may belong to another
+    # cluster.
     trusted_cas = {authority for host in facts.values() for authority in host.identity.authorities}
     if cluster.vault and (not trusted_cas or not trusted_cas.isdisjoint(cluster.vault.authorities)):
         with lock_state_folder(state):
@@ -80,15 +83,16 @@ def store_record(cluster: Cluster, record: Record) -> None:
             state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts))
         )
         _append_missing_lines(state.inventories, [os.path.realpath(cluster.path)])
-        # `mesosctl state import` leaves this marker file. It must last only until mesosctl next contacts the cluster.
+        # `mesosctl state import` leaves this marker file. The marker is valid only until mesosctl next contacts the
+        # cluster, which has now happened.
         state.imported.unlink(missing_ok=True)
 
 
 def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
     """Return the cluster under the name that its servers have recorded, or None if it keeps its present name.
 
-    This applies only if the inventory has no name, and lists exactly the servers of an existing cluster. Servers are
-    compared by their *routes*: a server's address together with the way to reach it over SSH.
+    This applies only if the inventory has no name, and its servers are exactly the servers in the record. Servers are
+    compared by their *routes*. A route is a server's address together with the way to reach the server over SSH.
 
     The returned cluster uses the state folder for the recorded name. Once the record is stored in that folder, later
     commands find the name there when they load the inventory.
@@ -141,11 +145,11 @@ def read_machine_token(cluster: Cluster, *, create: bool = False) -> str:
 
 def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
     """Return the lines to add to known_hosts. A key that this machine already has for a host is never replaced."""
-    # Skip hosts whose SSH host keys are given in the inventory. If such a key were also in known_hosts, it would stay
-    # there after the operator corrects the inventory, and error messages would point to the wrong file. `host.entry`
-    # and `member.address` are both the text by which the inventory lists a host.
+    # Skip hosts whose SSH host keys are given ("pinned") in the inventory. If such a key were also in known_hosts, it
+    # would stay there after the operator corrects the inventory, and error messages would point to the wrong file.
     pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
 
+    # A host's `entry` is the name or address that the inventory lists. The record stores the entry as `member.address`.
     lines = []
     for member in record.members:
         names = dict.fromkeys((member.address, member.name))

@@ -31,8 +31,8 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     A host keeps its certificate if that certificate has the right names and address. The certificates of hosts that
     have left the cluster are revoked. All of this happens only in memory; nothing is stored here.
 
-    A machine without the CA's key cannot issue certificates. If a new certificate is needed there, a safety check later
-    refuses the run.
+    If this machine lacks the CA's key, it cannot issue certificates. A safety check later refuses the run if a host
+    needs a new certificate.
     """
     if not cluster.vault:
         return cluster
@@ -42,7 +42,8 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     has_stored_vault = ClusterState(cluster.state_dir).secrets.exists()
     current = merge_current_vault(cluster, cluster.vault if has_stored_vault else None, facts) or cluster.vault
 
-    # `signer` is None if the CA's key is on another machine. If no host trusts that CA yet, it can simply be replaced.
+    # `signer` is None if this machine lacks the CA's private key. If no host trusts that CA yet, a new CA can replace
+    # it.
     if not current.signer and _no_host_trusts_a_ca(cluster, facts):
         current = vault.replace_ca(current, cluster)
 
@@ -54,9 +55,10 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
 
 
 def merge_current_vault(cluster: Cluster, local_vault: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:
-    """Return the vault that the cluster uses now, or None if neither this machine nor a master has one.
+    """Return the vault that the cluster uses now, or None if neither this machine nor any master has a vault.
 
-    `local_vault` is this machine's vault, which contributes the CA's private key. Nothing is issued or revoked.
+    The result merges `local_vault`, which is this machine's vault, with the masters' copies. Only `local_vault` can
+    contribute the CA's private key. Nothing is issued or revoked.
     """
     current = local_vault
     for master_vault in _read_masters_vaults(cluster, facts):
@@ -70,15 +72,16 @@ def merge_current_vault(cluster: Cluster, local_vault: Vault | None, facts: Mapp
     if not (current and cluster.record):
         return current
 
-    # The certificates and keys that are installed on each host. For each host, `own` has its own certificates, as PEM.
+    # The certificates and keys that are installed on each host. In each value, the field `own` has the host's
+    # certificates as PEM.
     installed = {host.name: facts[host.name].record.held for host in cluster.hosts if host.name in facts}
     if cluster.record.revision:
         current = _keep_recorded_certificates(current, cluster.record)
     else:
-        # Revision 0 means that the record has never been stored, as in a cluster that an old release of mesosctl set
-        # up. In those releases, two clusters with the same name could share one local vault, and each cluster then
-        # revoked the other's hosts in it. So if a revoked certificate is still installed, the revocation was a mistake,
-        # and is dropped.
+        # Revision 0 means that the record has never been stored, so an old release of mesosctl may have set up the
+        # cluster. In those releases, two clusters with the same name could share one local vault. Each cluster then
+        # took the other cluster's hosts for removed hosts, and revoked their certificates. So a revocation is dropped
+        # as a mistake if its certificate is still installed.
         installed_fingerprints = {
             fingerprint(held.parse_identity(pem).certificate) for files in installed.values() for pem in files.own
         }
@@ -114,13 +117,13 @@ def _read_masters_vaults(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
             continue
 
         # An earlier release of mesosctl may have rotated the secrets, including the CA, without updating the master's
-        # copy. So the copy is out of date if the master trusts none of the CAs in it.
+        # copy. So the copy is used only if the master trusts one of the copy's CAs, or trusts no CA yet.
         trusted = set(server.identity.authorities)
         if not trusted or trusted & set(master_vault.authorities):
             yield master_vault
 
 
 def _no_host_trusts_a_ca(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether all servers have answered, and no host that has answered trusts any CA."""
+    """Return whether no host trusts a CA. The result is False unless all ZooKeeper and master hosts have answered."""
     has_all_servers = all(host.name in facts for host in identity.servers(cluster))
     return has_all_servers and not any(host_facts.identity.authorities for host_facts in facts.values())

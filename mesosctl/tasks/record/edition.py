@@ -34,7 +34,8 @@ def choose_for_record(cluster: Cluster) -> int:
 def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
     """Return the edition that the cluster has had so far: the highest number in the record and in the identity files.
 
-    The identity files of other hosts than servers are used only if no server has answered.
+    Only the servers' identity files are used. If no server has answered, the other hosts' identity files are used
+    instead.
     """
     copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _EDITION_IF_UNRECORDED
@@ -43,15 +44,19 @@ def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
 
 
 def moves_to_later_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether the inventory moves an existing cluster to a later edition than it has had."""
+    """Return whether the cluster already exists, and the inventory chooses a later edition than the recorded
+    edition.
+    """
     return choose_for_record(cluster) > read_recorded(cluster, facts) and not all(map(is_unused_host, facts.values()))
 
 
 def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the cluster is new, which means that none of its hosts was ever part of a cluster.
 
-    That is known only if enough hosts have answered: all servers, or all hosts if this machine has a cached record of
-    the cluster. A cluster also does not count as new if the operator has just run `mesosctl state import` for it.
+    The result is False unless enough hosts have answered. Normally all servers must have answered. If this machine has
+    a cached record of the cluster, all hosts must have answered.
+
+    The result is also False if the operator has just imported an existing cluster's state with `mesosctl state import`.
     """
     if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_unused_host, facts.values())):
         return False

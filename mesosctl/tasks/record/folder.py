@@ -1,11 +1,13 @@
 """Moves a cluster to a new state folder if its present folder belongs to another cluster with the same name.
 
 A *state folder* holds a cluster's keys and secrets on the machine that runs mesosctl. It also caches the cluster's
-*record*, which is what the servers remember about their cluster, such as its id and its members. mesosctl finds the
-folder by the cluster's name, so two clusters with the same name start out with the same folder.
+*record*, a file with the cluster's id and its hosts (`members`). The record's originals are on the *servers*, which are
+the hosts with ZooKeeper or a Mesos master. mesosctl finds the folder by the cluster's name, so two clusters with the
+same name start out with the same folder.
 
 To tell which cluster owns the folder, this module compares the folder with `facts`, which is what each host has
-reported. Servers are compared by their *routes*: a server's address together with the way to reach it over SSH.
+reported. Servers are compared by their *routes*. A route is a server's address together with the way to reach the
+server over SSH.
 """
 
 from __future__ import annotations
@@ -29,19 +31,20 @@ from mesosctl.tasks.ssh.keys import extract_key
 def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     """If the state folder belongs to another cluster, return that cluster's servers. Otherwise return an empty set.
 
-    The best evidence of the owner is the cached record. If the folder has no record, its list of servers is used. If it
-    has no such list either, the hosts for which it has certificates are used.
+    The function uses the best evidence that the folder has. That is the cached record, or else the folder's list of
+    servers, or else the host names in the folder's certificates.
     """
     state = ClusterState(cluster.state_dir)
+    # `lost_hosts` are servers that were replaced while they were down. They still count as this cluster's.
     own_routes = {*folders.server_routes(cluster), *cluster.lost_hosts}
     if cached := read_cached(state):
         is_ours = cached.id in _collect_cluster_ids(cluster, facts) or bool(cached.routes & own_routes)
         return set() if is_ours else cached.routes
 
     if any(identity.own_addresses(host) for host in facts.values()):
-        # `own_addresses` is not empty, so some host has been installed before. Yet the folder has no record, so a
-        # release of mesosctl without records has created it. The servers that such a folder lists prove nothing,
-        # because all of them may have been replaced since.
+        # A host has `own_addresses` only if it has been installed before. The folder has no record all the same, so the
+        # folder comes from an old release of mesosctl that kept no records. The list of servers in such a folder proves
+        # nothing, because all of them may have been replaced since.
         return set()
 
     if listed_servers := set(read_lines_or_empty(state.members)):
@@ -53,8 +56,9 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
 
 
 def may_belong_to_other_cluster(cluster: Cluster) -> bool:
-    """Return whether the state folder looks like another cluster's before any host is asked. The hosts must then
-    decide.
+    """Return whether the state folder looks like another cluster's, judging only by the inventory.
+
+    If so, the caller must gather the hosts' facts to be sure.
     """
     return bool(find_foreign_servers(cluster, {}))
 
@@ -72,8 +76,8 @@ def is_being_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the cluster needs another state folder, because the present folder belongs to another cluster.
 
-    A cluster that is being rebuilt has new servers, so its imported folder looks foreign too. Such a cluster keeps the
-    folder, unless the folder has so far been used only with other inventories.
+    A cluster that is being rebuilt has new servers, so its imported folder also looks like another cluster's. Such a
+    cluster keeps the folder, unless the folder has so far been used only with other inventories.
     """
     state = ClusterState(cluster.state_dir)
     if not (recall.select_server_facts(cluster, facts) and find_foreign_servers(cluster, facts)):

@@ -1,11 +1,13 @@
-"""Compares the hosts of an inventory with the members in the cluster record, the list that the servers keep.
+"""Compares the hosts of an inventory with the members in the cluster record.
 
-A host's *entry* is the name or address under which the inventory lists it (`host.entry`). The record identifies a
-member by the same text, and calls that field `address`. So `member.address` and `change.address` are compared with
-`host.entry`. The address at which the other hosts reach a host may be different, and is in `host.place`.
+The record is a file that the cluster's ZooKeeper and master hosts ("servers") keep. Its *members* are the hosts that
+belong to the cluster. A member is *unlisted* if the inventory no longer has it.
 
-A member is *unlisted* if the inventory no longer has it. `facts` is what each host has reported over SSH, by host name.
-A host that has not answered is missing from `facts`.
+A host's *entry* (`host.entry`) is the name or address that the inventory lists. The record identifies a member by the
+same text, but calls that field `address`. So `member.address` and `change.address` are compared with `host.entry`. The
+other hosts may reach a host at a different address, which is in `host.place`.
+
+`facts` is what each host has reported over SSH, by host name. A host that has not answered is missing from `facts`.
 """
 
 from __future__ import annotations
@@ -57,8 +59,8 @@ def plan_members(
 def find_unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
     """Return the recorded members that the inventory no longer lists.
 
-    A member still counts as listed if only its entry has changed, or if it is in `lost_hosts`, the inventory's list of
-    hosts that were replaced while they were down.
+    A member still counts as listed if only its entry has changed. It also counts as listed if it is in `lost_hosts`,
+    the inventory's list of hosts that were replaced while they were down.
     """
     members = cluster.record.members if cluster.record else ()
     listed = {*_list_lost_entries(cluster), *(host.entry for host in cluster.hosts), *find_new_entries(cluster, facts)}
@@ -102,7 +104,8 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
     same_user_entries = {other.address for other in recorded if other.user == member.user}
     peers = [host for host in cluster.hosts if host.entry in same_user_entries]
 
-    # Prefer a host that still has the member's user. Otherwise any host in `peers` has the user that replaced it.
+    # Prefer a host that still has the member's user. Otherwise use any peer, because the peers' present user has
+    # replaced the member's user.
     for host in peers or cluster.hosts:
         if host.ssh.user == member.user:
             return host
@@ -110,18 +113,19 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
 
 
 def keep_recorded_ssh_users(planned: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
-    """Return the `planned` members, but with their `recorded` SSH users where only the operator has changed.
+    """Return the `planned` members, but keep their `recorded` SSH users if merely another person runs mesosctl.
 
     Colleagues log in under different names, and that should not cause a new revision of the record each time. For
     example, three hosts were recorded with `alice`, and the inventory now has `bob` for all three. They stay recorded
     with `alice`.
 
-    No information is lost by that. If one of the three is later deleted from the inventory, `find_host_with_same_login`
-    can tell from the other two that `bob` has replaced `alice`. A host that has no such peers gets its new user.
+    mesosctl can still reach a host that is later deleted from the inventory. `find_host_with_same_login` sees from the
+    other two hosts that `bob` has replaced `alice`. That works only if the host has *peers*, which are other hosts with
+    the same recorded user. So a host without peers is recorded with its new user.
     """
     before = {member.address: member for member in recorded}
 
-    # For each recorded user, the present user of every host that was recorded with it.
+    # Maps each recorded user to the present users of the hosts that have that recorded user.
     users_now: dict[str, list[str]] = {}
     for member in planned:
         if member.address in before:
@@ -145,9 +149,9 @@ def keep_recorded_ssh_users(planned: Sequence[Member], recorded: Sequence[Member
 def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
     """Yield each member whose entry is no longer in the inventory, with the host that has taken the member's place.
 
-    That host is the same machine under a new entry, or a clone of the machine. mesosctl stores a host's entries and
-    addresses on the host (`own_addresses`), so the host still has the member's entry. If the host has not answered, it
-    is matched by its name instead.
+    That host is the same machine under a new entry, or a clone of the machine. mesosctl stores a host's past entries
+    and addresses on the host itself (`own_addresses`), so the member's entry can be found there. A host that has not
+    answered is matched by its name instead.
     """
     members = cluster.record.members if cluster.record else ()
     present = {host.entry for host in cluster.hosts}
@@ -176,8 +180,8 @@ def find_new_entries(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, 
 def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """Return a mapping from old name to new name, for each member that was renamed."""
     members = cluster.record.members if cluster.record else ()
-    # Leave out hosts on which mesosctl has enabled no service. Such a host was reinstalled, and has nothing in common
-    # with the member that had its entry.
+    # Leave out hosts that have no service enabled by mesosctl. Such a host was reinstalled, and only shares its entry
+    # with the recorded member.
     by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
     pairs += find_successors(cluster, facts)
@@ -185,7 +189,7 @@ def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, st
 
 
 def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
-    """Return every name and address by which the servers may still know the inventory's hosts."""
+    """Return the past names and addresses of the inventory's hosts. The servers may still know the hosts by those."""
     stored_on_hosts = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
     return set(find_new_entries(cluster, facts)).union(*stored_on_hosts)
 
@@ -193,8 +197,8 @@ def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[s
 def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
     """Yield the changes that the inventory would make to the recorded members and their roles.
 
-    The record's first revision describes the cluster as it is, so its members do not count as additions. If the record
-    has never been stored, only removals are yielded.
+    If the record has never been stored (revision 0), only removals are yielded. The first revision merely describes the
+    existing cluster, so its members do not count as additions.
     """
     before, after = record.roles, {host.entry: _list_recorded_roles(host) for host in cluster.hosts}
     names = {member.address: member.name for member in record.members}
@@ -226,16 +230,16 @@ def find_undone_changes(
 
         past = [change for change in record.changes if change.address == planned.address]
 
-        # The planned change undoes a past change if the host gets back the roles that it had before that change. Adding
-        # the host counts as undoing any past change, because a removed host must not return unnoticed, even with other
-        # roles.
+        # The planned change undoes a past change if the host gets back the roles that it had before that change. If the
+        # plan adds the host, that counts as undoing any past change. A removed host must not return unnoticed, even
+        # with other roles.
         adds_host = not planned.before
         reverted_indexes = [index for index, change in enumerate(past) if change.before == planned.after or adds_host]
         if not reverted_indexes:
             continue
 
-        # Undoing the last of these changes also undoes all later changes. Among them, report the first that another
-        # machine has made.
+        # Undoing the last matching change also undoes every change after it. Among all those undone changes, report the
+        # first that another machine has made.
         for change in past[reverted_indexes[-1] :]:
             if not machine or change.author.machine != machine:
                 yield change
@@ -243,7 +247,7 @@ def find_undone_changes(
 
 
 def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:
-    """Return, for each entry, the address at which the other hosts reach that host.
+    """Return the address that the other hosts use to reach each host, by the host's entry.
 
     An address that this machine has learned from the hosts overrides the address in the record.
     """

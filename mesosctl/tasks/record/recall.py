@@ -28,17 +28,18 @@ from mesosctl.tasks.record import members
 
 
 def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with its newest record, and with what mesosctl has stored on the servers from other machines.
+    """Return the cluster with its newest record, and with changes that operators have made from other machines.
 
-    That includes users, SSH host keys, addresses and ZooKeeper ids. A new cluster gets an empty record. Raise
-    MesosctlError if the local cache cannot be read.
+    The servers store those changes: users, SSH host keys, addresses and ZooKeeper ids. A new cluster gets an empty
+    record. Raise MesosctlError if the local cache cannot be read.
     """
     record = _merge_newest_record(cluster, facts)
     hosts = _add_recorded_host_keys(cluster.hosts, record)
     cluster = replace(cluster, record=record, hosts=hosts, users=merge_server_users(cluster, facts))
 
-    # `record.learned` holds the addresses, SSH ports and ZooKeeper ids that mesosctl has found out from the hosts. If
-    # this revision is already in the cache, this machine has these values or even newer values, and must keep them.
+    # `record.learned` holds the addresses, SSH ports and ZooKeeper ids that mesosctl has found out from the hosts. Use
+    # them only if the record is newer than the cached copy. Otherwise this machine already has the same or newer
+    # values.
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):
         cluster = learned.apply_learned(cluster, record.learned)
@@ -46,10 +47,10 @@ def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
 
 def add_unrecorded_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with a record that also lists the hosts which appear only in the servers' configuration files.
+    """Return the cluster after adding to its record the hosts that appear only in the servers' configuration files.
 
-    Earlier releases of mesosctl added hosts without recording them. The safety checks notice a host that is missing
-    from the inventory only if the host is in the record.
+    Earlier releases of mesosctl added hosts without recording them. mesosctl refuses an inventory that has lost a host,
+    but can notice the loss only if the host is in the record.
     """
     if not cluster.record:
         return cluster
@@ -101,8 +102,9 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
     if on_servers:
         return [*on_servers, cached] if cached.id == on_servers[0].id else on_servers
 
-    # No server has reported a record. The cached copy may belong to another cluster with the same name, so other
-    # evidence is needed. A "route" is a server's address together with the way to reach it over SSH.
+    # No server has reported a record. The cached copy may belong to another cluster with the same name. So use the copy
+    # only if a host has the copy's cluster id, or if the copy and the inventory have a server in common. Servers are
+    # compared by their "routes", which combine the address and the way to reach it over SSH.
     identity_files = (host_facts.identity.record for host_facts in facts.values())
     a_host_has_its_id = any(identity_file and identity_file.id == cached.id for identity_file in identity_files)
     shares_a_server = bool(cached.routes & folders.server_routes(cluster))
@@ -141,8 +143,8 @@ def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 
 def _add_recorded_host_keys(hosts: tuple[Host, ...], record: Record) -> tuple[Host, ...]:
-    """Return the hosts with the record's SSH host keys, for each host whose keys this machine does not know yet."""
-    # `member.address` and `host.entry` are both the text by which the inventory lists a host.
+    """Return the hosts, after filling in the record's SSH host keys where this machine knows no keys yet."""
+    # A host's `entry` is the name or address that the inventory lists. The record stores the entry as `member.address`.
     recorded = {member.address: member.host_keys for member in record.members if member.host_keys}
     return tuple(
         replace(host, host_keys=recorded[host.entry]) if host.entry in recorded and not host.host_keys else host

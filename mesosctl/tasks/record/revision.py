@@ -1,7 +1,8 @@
 """Plans the next revision of the cluster record, and the resources that store it on the servers.
 
-The *record* lists the cluster's members, certificates and revoked keys. Every server keeps a copy, and the masters also
-keep a file with the cluster's passwords. With these two files, mesosctl can manage the cluster from any machine.
+The *record* lists the cluster's hosts (its `members`), certificates and revoked keys. The *servers* are the hosts with
+ZooKeeper or a Mesos master. Every server keeps a copy of the record, and the masters also keep a file with the
+cluster's passwords. With these two files, mesosctl can manage the cluster from any machine.
 
 A *resource* is a desired state of a host, here a shell command that writes or deletes one of the two files. `facts` is
 what each host has reported, and `cluster.vault` holds the CA, certificates and passwords of a secured cluster.
@@ -39,7 +40,8 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
     """Return the next revision of the cluster's record, or the present revision if nothing changes.
 
     `configures` is true if the run applies the inventory to the hosts, as `bootstrap` does. Only such a run updates the
-    members and the certificates. Every run adds the SSH keys that this machine has replaced to the revoked keys.
+    members and the certificates. Every run updates the revoked SSH keys, by adding the keys that this machine has
+    replaced.
     """
     record = cluster.record
     assert record
@@ -64,10 +66,10 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
-    """Return the resources that store `record` and the passwords on a host, or delete them if the host must not have
-    them.
+    """Return the resources that store `record` and the passwords on a host.
 
-    `configures` is true if the run applies the inventory to the hosts. Any other run only writes the record to servers.
+    `configures` is true if the run applies the inventory to the hosts. Such a run also deletes either file from a host
+    that must not have it. Any other run only writes the record to servers, and leaves the passwords alone.
     """
     is_server = bool(host.roles & identity.SERVER_ROLES)
     present = facts.record  # the host's present copies of the record and of the passwords
@@ -87,15 +89,19 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
 
 def build_file_removal(path: str) -> Resource:
-    """Return a resource whose `revert` deletes one of the two files, for `mesosctl reset`. Its `apply` never runs."""
+    """Return the resource that deletes one of the two files in `mesosctl reset`.
+
+    `reset` runs `revert` if `check` succeeds. The resource has no other use, so `apply` never runs.
+    """
     return Command(name=RESOURCE_NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
 def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
     """Return the record, but with the values of `stored` wherever a difference does not justify a new revision.
 
-    Two differences are ignored. One is the SSH user, because each operator may log in under another name. The other is
-    SSH host keys for a member that has no recorded keys, as happens if an Ansible playbook has recorded the member.
+    Two differences are ignored. The first is another SSH user, because each operator may log in under another name. The
+    second is new SSH host keys for a member that has no recorded keys. A member has no keys if an Ansible playbook has
+    recorded it.
     """
     without_keys = {member.address for member in stored.members if not member.host_keys}
     as_stored = (
@@ -105,8 +111,8 @@ def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
 
 
 def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
-    """Return the record with the inventory's members, the changes that lead to them, and their addresses."""
-    # A member's `address` is its *entry*, the text by which the inventory lists the host (`host.entry`).
+    """Return the record with the inventory's members and their addresses. New membership changes are appended."""
+    # A host's `entry` is the name or address that the inventory lists. The record stores the entry as `member.address`.
     declared = members.plan_members(cluster, record, facts, reached=facts.keys())
     entries = {member.address for member in declared}
     # Record a change if its host is a member, or if the change is a removal (no roles `after`). That leaves out a new
@@ -118,9 +124,9 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
     )
     configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
 
-    # `places` are the addresses at which the hosts reach each other. This machine may still know the address of a host
-    # that was deleted from the inventory, because removing the host needs it. That address is not recorded, since the
-    # next run would drop it and so cause another revision.
+    # `places` are the addresses that the hosts use to reach each other. This machine may still know the address of a
+    # host that was deleted from the inventory, because `mesosctl remove` needs that address. Such an address is not
+    # recorded, since the next run would drop it and so cause another revision.
     listed = {host.entry for host in cluster.hosts}
     places = tuple(place for place in cluster.origins.learned.places if place.entry in listed)
 
@@ -138,10 +144,12 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
 def _list_issued_certificates(
     cluster_vault: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
 ) -> Iterator[IssuedCertificate]:
-    """Yield the certificates that the record should list: the new certificates, and the listed ones whose CA is valid.
+    """Yield the certificates that the record should list.
 
-    If a member is down, each run prepares a new certificate for it, and cannot install that certificate. The record
-    lists only the certificate from the first such run, or it would grow with each run.
+    These are the new certificates, plus the already listed certificates whose CA is still in the vault.
+
+    If a member is down, each run prepares a new certificate for that member, but cannot install it. Only the
+    certificate from the first such run is listed. Otherwise the record would grow with each run.
     """
     ca_fingerprints = [authority.fingerprint for authority in cluster_vault.authorities]  # the current CA comes first
     kept = {entry.fingerprint: entry for entry in cluster_vault.issued if entry.authority in ca_fingerprints}
@@ -181,5 +189,6 @@ def _guard_against_newer_revision(copy_at_start: Record | None, new: Record) -> 
     """
     if not copy_at_start or copy_at_start.id != new.id:
         return ""
+    # A shell expression for the highest `revision` number in the server's copy of the record.
     highest = f"""$(grep -o '"revision":[0-9]*' {RECORD} | cut -d: -f2 | sort -n | tail -n 1)"""
     return f'[ "{highest}" -lt {new.revision} ] || {{ echo {sh(_CONCURRENT_CHANGE_MESSAGE)}; exit 1; }}\n'
