@@ -112,13 +112,13 @@ def _locate_elements(data: bytes) -> _Positions:
     parser = expat.ParserCreate("utf-8")
 
     def on_start_tag(name: str, attributes: dict[str, str]) -> None:
-        at = parser.CurrentByteIndex
+        offset = parser.CurrentByteIndex
         open_elements.append(name)
-        start_offsets.append(at)
+        start_offsets.append(offset)
         if open_elements == ["settings"]:
-            positions.root = _scan_start_tag(data, at)
+            positions.root = _scan_start_tag(data, offset)
         elif open_elements == ["settings", "proxies"] and positions.proxies is None:
-            positions.proxies = _scan_start_tag(data, at)
+            positions.proxies = _scan_start_tag(data, offset)
         elif open_elements == ["settings", "proxies", "proxy"]:
             id_parts.clear()
 

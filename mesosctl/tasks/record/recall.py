@@ -106,9 +106,9 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
     # only if a host has the copy's cluster id, or if the copy and the inventory have a server in common. Servers are
     # compared by their "routes", which combine the address and the way to reach it over SSH.
     identity_files = (host_facts.identity.record for host_facts in facts.values())
-    a_host_has_its_id = any(identity_file and identity_file.id == cached.id for identity_file in identity_files)
+    a_host_has_cached_id = any(identity_file and identity_file.id == cached.id for identity_file in identity_files)
     shares_a_server = bool(cached.routes & folders.server_routes(cluster))
-    return [cached] if a_host_has_its_id or shares_a_server else []
+    return [cached] if a_host_has_cached_id or shares_a_server else []
 
 
 def _merge_newest_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Record:
