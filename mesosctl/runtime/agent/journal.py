@@ -1,15 +1,17 @@
 """A write-ahead journal for the agent's checkpoint, the files from which a restarted agent recovers.
 
-An "effect" is an action such as sending a message or launching a container. The agent must not carry out an effect
-before the state that led to it is safely on disk. But syncing each small file would be slow.
+An "effect" is an action such as sending a message or launching a container. Before the agent carries out an effect, the
+state that led to the effect must be durable, which means safely on disk. But syncing each small file would be slow.
 
 So all changes from one iteration of the event loop are appended to the file `journal` as one line. A thread makes that
-line durable with a single fdatasync (a group commit). Then the effects that were waiting for those changes are carried
-out.
+line durable with a single fdatasync. This is called a "commit". Then the effects that were waiting for those changes
+are carried out.
 
-A second thread applies the changes to the real files a little later. The agent may be killed before that happens, so
-`replay_journal` applies all changes again at the next start. A journal that has grown long is "rotated": it is replaced
-by a new journal, and deleted once all the files that it changes are on disk.
+A second thread applies the changes to the checkpoint's files a little later. The agent may be killed before that
+happens, so `replay_journal` applies all changes again at the next start.
+
+A journal that has grown long is "rotated": it is renamed to `journal.old`, and a new journal is begun. The old journal
+is deleted once all its changes have reached the checkpoint's files on disk.
 """
 
 from __future__ import annotations
@@ -76,8 +78,10 @@ class Journal:
         self._meta = Path(work_dir, META)
         self._meta.mkdir(parents=True, exist_ok=True)
         self._reserve = Reserve(work_dir)
-        """Disk space that is held back for emergencies. `spend(write)` calls `write`, and frees some if the disk is
-        full.
+        """Disk space that is held back for emergencies.
+
+        `spend(write)` calls the function `write`. If the disk is full, it releases some of the space and calls `write`
+        again.
         """
         self._on_failure = failed
 
@@ -91,10 +95,14 @@ class Journal:
         self._waiting_effects: list[Callable[[], None]] = []
         """Effects that wait until the changes so far are durable."""
         self._busy = False
-        """Whether a commit is scheduled or in progress, or the effects that waited for it are being carried out."""
+        """Whether a commit is scheduled or in progress, or the effects that waited for a commit are being carried
+        out.
+        """
 
         self._offsets: dict[str, int] = {}
-        """For each file that is being appended to, its length once all changes have been applied."""
+        """The offset of the next line for each file that is being appended to. Changes that are still queued are
+        counted.
+        """
         self._committed: list[FileChange] = []
         """Changes that are durable, but not yet in their files."""
         self._write_timer: asyncio.TimerHandle | None = None
@@ -109,7 +117,7 @@ class Journal:
         write_durably(self._meta / path, content)
 
     def register(self, agent_id: str, info: bytes) -> None:
-        """Write the agent's `slave.info`, point the link `latest` at its folder, and open the journal there."""
+        """Write the agent's `slave.info`, point the link `latest` at the agent's folder, and open the journal there."""
         folder = self._meta / agent_folder(agent_id)
         folder.mkdir(parents=True, exist_ok=True)
         if not folder.joinpath(AGENT_INFO).exists() or folder.joinpath(AGENT_INFO).read_bytes() != info:
@@ -117,8 +125,8 @@ class Journal:
 
         latest = self._meta / LATEST
         # The link `latest` tells the next agent process which id to use. To give the agent a new id at its next start,
-        # `mesosctl bootstrap` removes the link while the agent is running. Registering again must not undo that, so the
-        # link is set only at the first registration of this process.
+        # `mesosctl bootstrap` removes the link while the agent is running. Registering again must not bring the link
+        # back. So the link is set only at this process's first registration, when `_folder` is not set yet.
         if self._folder != folder and not (latest.is_symlink() and os.readlink(latest) == agent_id):
             new = latest.with_name(".latest")
             new.unlink(missing_ok=True)
@@ -132,7 +140,8 @@ class Journal:
 
     def put(self, path: str, content: bytes) -> None:
         folder, _, name = path.rpartition("/")
-        if name == SENTINEL:  # marks the container as completed, so nothing is appended to its files any more
+        # The sentinel file marks a container as completed, so nothing more will be appended to the container's files.
+        if name == SENTINEL:
             self._forget_offsets(folder)
         self._queue_change(FileChange(path, offset=None, content=content.decode()))
 
@@ -204,8 +213,8 @@ class Journal:
     def _run_effects(self, effects: list[Callable[[], None]]) -> None:
         """Carry out effects in order. An effect may cause further effects, and further changes to the checkpoint.
 
-        If there are new changes, start the next commit, and let the further effects wait for it. Otherwise carry out
-        the further effects at once.
+        If there are further changes, start the next commit, and let the further effects wait for that commit. Otherwise
+        carry out the further effects at once.
         """
         while True:
             for effect in effects:
@@ -219,7 +228,7 @@ class Journal:
                 return
 
     def _write_files(self) -> None:
-        """Let the writer thread apply the committed changes to their files, and rotate the journal if it is too
+        """Let the writer thread apply the committed changes to their files. Then rotate the journal if it is too
         long.
         """
         assert self._folder is not None
@@ -294,7 +303,7 @@ class Journal:
 class WriteAheadEffects:
     """Wraps `AgentEffects`, and delays messages and changes to containers until the checkpoint is durable.
 
-    The delayed effects keep their order. Three things are passed on at once: queries, `adopt` (which only watches a
+    The delayed effects keep their order. Three kinds of calls are not delayed: queries, `adopt` (which only watches a
     running container), and the creation and destruction of volumes.
     """
 
@@ -346,8 +355,8 @@ class JournalError(Exception):
 def replay_journal(folder: Path) -> None:
     """Apply the journals in an agent's folder to the checkpoint files, and then delete the journals.
 
-    An incomplete last line is ignored. It was never durable, so no effect that depended on it has happened. Raises
-    OSError, and JournalError if any other line is damaged.
+    An incomplete last line is ignored. That line was never committed, so no effect that depended on it has happened.
+    Raises OSError, and JournalError if any other line is damaged.
     """
     decoder = msgspec.json.Decoder(list[FileChange])
     names = [name for name in (_OLD_JOURNAL, JOURNAL) if folder.joinpath(name).exists()]
@@ -372,8 +381,8 @@ def replay_journal(folder: Path) -> None:
 def apply_changes(folder: Path, changes: list[FileChange]) -> None:
     """Apply changes to the files below `folder`. Repeating them is harmless. Raises OSError."""
     for change in changes:
-        # A journal that an older mesosctl has written may contain a name that is too long for a file, or has a NUL.
-        # Replace such a name by its hash.
+        # A journal from an older mesosctl may contain a name that is too long for a file, or that contains a NUL.
+        # `to_storable_name` replaces such a name by its hash.
         path = folder.joinpath(*map(to_storable_name, change.path.split("/")))
         if change.offset == _REMOVE:
             with suppress(OSError):

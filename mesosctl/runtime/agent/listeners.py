@@ -1,7 +1,7 @@
 """Finds the programs that listen on the TCP ports of this host, from the kernel's tables (proc_net(5)).
 
-The agent uses this to notice that another program has taken a port that the agent offers to tasks. That program would
-answer a task's health checks in the task's place.
+The agent uses this to notice that another program has taken a port that the agent offers to tasks. If a task got that
+port, the other program would answer the task's health checks.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Listener(NamedTuple):
 def any_is_bound(ports: Iterable[int]) -> bool:
     """Check whether any of these ports may have a listener, by trying to bind them.
 
-    Call this before `find_listeners`, which is slow on a busy host.
+    This is a quick test. If it returns False, callers can skip `find_listeners`, which is slow on a busy host.
     """
     for port in ports:
         for family in (socket.AF_INET, socket.AF_INET6):
@@ -67,7 +67,7 @@ def find_listeners(ip: str) -> dict[int, Listener]:
 
 
 def describe_listener(listener: Listener) -> str:
-    """Describe the program that owns a listener by its name, pid and user, or only by its user if no process is found.
+    """Return the name, pid and user of the program that owns a listener, or only the user if no process is found.
 
     The program's arguments are left out. They may contain secrets that the reader of the description must not see.
     """
@@ -87,7 +87,8 @@ def describe_listener(listener: Listener) -> str:
 def _read_link(link: Path) -> str:
     try:
         return os.readlink(link)
-    except OSError:  # it was closed a moment ago
+    # The descriptor was closed a moment ago.
+    except OSError:
         return ""
 
 

@@ -42,8 +42,8 @@ class LocalCopies:
         """Return the copies that count as garbage of this kind. The collector asks for each kind in turn.
 
         A copy whose script has died counts as a cached file, the kind that is deleted first. A copy that is still in
-        use is returned whatever the kind, with `remove=None`. That makes the collector wait instead of deleting
-        something more valuable.
+        use is returned for every kind, with `remove=None`. That value means "cannot be deleted yet", and makes the
+        collector wait instead of deleting something more valuable.
         """
         garbage: list[Garbage] = []
         for folder in self._find_copies():
@@ -56,8 +56,8 @@ class LocalCopies:
     def _find_copies(self) -> list[Path]:
         """Return the folders of all copies, in the work directory and on the disks of volumes.
 
-        MOUNT disks are skipped. On such a disk, the volume is the whole disk. The volume's task could therefore create
-        a folder that only looks like a copy.
+        MOUNT disks are skipped. A volume on a MOUNT disk comprises the whole disk, so the volume's task could create a
+        folder there that only looks like a copy.
         """
         volumes = (volume for volume in self._checkpointed() if is_volume(volume) and not is_whole_disk(volume))
         folders: list[Path] = []

@@ -32,7 +32,10 @@ LOGROTATE_MODULE = "org_apache_mesos_LogrotateContainerLogger"
 _DEFAULT_SIZE = "10MB"
 _INTERVAL_SECONDS = 1.0
 _COPY_LIMIT_FACTOR = 2
-"""A task can write far more than the size limit between two checks. At most this many times the limit is copied."""
+"""Limits the size of the copy to this multiple of the size limit.
+
+A task can write far more than the size limit between two checks. Only the end of such a file is kept.
+"""
 _ROTATE = re.compile(r"^\s*rotate\s+(\d+)\s*$", re.MULTILINE)
 
 
@@ -89,7 +92,7 @@ def parse_logger_limits(container_logger: str | None, modules: str | None) -> di
 def make_equal_limits(size: int | None, files: int) -> dict[str, Limit]:
     """Return the same limit for "stdout" and "stderr". If `size` is None or 0, return no limits.
 
-    `files` is the number of files to keep, including the current one.
+    `files` is the number of files to keep, including the file that is being written.
     """
     return dict.fromkeys(("stdout", "stderr"), Limit(size, files - 1)) if size else {}
 

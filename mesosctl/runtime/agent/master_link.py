@@ -2,12 +2,12 @@
 
 The connection is one long HTTP request, which `mesosctl.runtime.agent_protocol` describes.
 
-Each agent waits a random time before it connects, so that the agents do not all reach a new leader at once. The longest
-possible wait is at first the flag `registration_backoff_factor` (in seconds), or less in a small cluster. It doubles
-with each failure, up to a minute.
+Each agent waits a random time before it connects, so that the agents do not all reach a new leader at once. The wait is
+between zero and a maximum. The initial maximum is the flag `registration_backoff_factor` (in seconds), or less in a
+small cluster. The maximum doubles with each failure, up to a minute.
 
-The agent switches to a new leader as soon as it detects one. While no leader is known, the agent keeps its current
-connection. That is safe, because a master closes its connections when it loses the leadership.
+The agent switches to a new leader as soon as it detects the leader. While no leader is known, the agent keeps its
+current connection. That is safe, because a master closes its connections when it loses the leadership.
 """
 
 from __future__ import annotations
@@ -36,24 +36,24 @@ log = logging.getLogger(__name__)
 
 MAX_BACKOFF_SECONDS = 60.0
 REFUSED_BACKOFF_FACTOR = 4
-"""The longest wait after a refused TCP connection, as a multiple of `registration_backoff_factor`.
+"""The maximum wait after the master's port was found closed, as a multiple of `registration_backoff_factor`.
 
 This wait can be short, because a master that is not listening cannot be overloaded.
 """
 LARGE_CLUSTER = 1000
-"""In a cluster of at least this many agents, the first wait is up to the whole `registration_backoff_factor`.
+"""The number of agents from which the initial maximum wait is the whole `registration_backoff_factor`.
 
-In a smaller cluster, the first wait is proportionally shorter.
+In a smaller cluster, the maximum is proportionally shorter.
 """
 LEAST_SPREAD = 0.05
-"""However small the cluster, the first wait is up to at least this fraction of `registration_backoff_factor`.
+"""The lower bound for the initial maximum wait, as a fraction of `registration_backoff_factor`.
 
-The new leader itself may need that long to notice its election.
+Even a tiny cluster waits a little, because the new leader needs some time to notice its own election.
 """
 MISSED_PINGS = 5
 """The agent reconnects if the master is silent for this many ping intervals."""
 USUAL_PING_SECONDS = 15.0
-"""The ping interval that is assumed until the master has announced the real one."""
+"""The ping interval that is assumed until the master has announced its actual interval."""
 
 _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[agent_protocol.ToAgent] = msgspec.json.Decoder(agent_protocol.ToAgent)
@@ -114,8 +114,8 @@ class MasterLink:
         self._is_elected = False
         """Whether ZooKeeper has named the master at `_url` as the leader.
 
-        If so, a redirect from that master is ignored. The master has merely not noticed its election yet. It redirects
-        to the previous leader, which may be hanging.
+        If so, a redirect from that master is ignored. A newly elected master that has not noticed its election yet
+        redirects to the previous leader, which may be hanging.
         """
         self._hostname: str | None = None
         """The host name to expect in the master's certificate."""
@@ -126,7 +126,7 @@ class MasterLink:
         self.recipients: dict[str, Callable[[agent_protocol.SchedulerMessage], None]] = {}
         """Handlers for scheduler messages that are meant for the agent itself, by executor id.
 
-        Schedulers can only send messages to executors. So the agent makes up executor ids for itself.
+        Schedulers can only send messages to executors. So the agent receives such messages under made-up executor ids.
         """
         self._clock = clock
 
@@ -138,7 +138,7 @@ class MasterLink:
         self.withheld = agent_protocol.Withheld()
 
     def withhold(self, withheld: agent_protocol.Withheld) -> None:
-        """Tell the master which resources not to offer. They are also included in every later registration."""
+        """Tell the master which resources not to offer. The information is repeated in every later registration."""
         self.withheld = withheld
         self.send(agent_protocol.Pong(withheld))  # a Pong may also be sent without a Ping
 
@@ -224,7 +224,7 @@ class MasterLink:
                 self._outgoing = None
 
     async def _run_connection(self, session: aiohttp.ClientSession) -> bool:
-        """Open one connection, and exchange messages until it ends. Returns whether the agent got registered on it.
+        """Open one connection, and exchange messages until it ends. Returns whether the master has admitted the agent.
 
         A redirect or an error status ends the attempt at once.
         """
@@ -276,7 +276,8 @@ class MasterLink:
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
-            # The master was reached, but may expect the other protocol. Probe it before the next attempt.
+            # The master was reached, but may expect plain HTTP instead of TLS, or the reverse. Make `_tls` test that
+            # before the next attempt.
             self._tls.record_failure()
             raise
 

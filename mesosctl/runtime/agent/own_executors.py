@@ -1,11 +1,11 @@
 """Recognizes that a TCP connection to the agent comes from one of the agent's own executors.
 
 The other end of such a connection is on the same host, so the agent can look up in /proc which process has that socket
-open. Executors therefore need no TLS to reach their agent. This also authenticates an executor that has no token
-because it was started before authentication was turned on.
+open. Executors therefore need no TLS to reach their agent. The lookup also authenticates executors without a token,
+which were started before authentication was turned on.
 
-A task that runs under a built-in executor is deliberately not recognized, because a task must not speak for its
-executor.
+The agent deliberately does not recognize the processes of a task under one of mesosctl's built-in executors. A task
+must not be able to act in its executor's name.
 """
 
 from __future__ import annotations
@@ -29,10 +29,9 @@ class OwnExecutors:
         self._agent = agent
 
     def identify_peer(self, peer: Endpoint, own: Endpoint) -> Principal | None:
-        """Return the executor at the other end of a connection, or None if the peer is not one of this agent's
-        executors.
+        """Return the executor at the other end of a connection, or None if the peer is not an executor of this agent.
 
-        `peer` and `own` are the remote and the local end of the connection, each an IP address and a port.
+        `peer` and `own` are the remote and the local end of the connection. Each is an IP address and a port.
         """
         # A local peer has the same address as our end, or a loopback address. The second case is needed because Debian
         # gives the address 127.0.1.1 to the host's name, and Linux connects to that address from 127.0.0.1.
@@ -64,15 +63,16 @@ class OwnExecutors:
         """Check whether an accepted connection comes from an executor."""
         try:
             return self.identify_peer(connection.getpeername()[:2], connection.getsockname()[:2]) is not None
-        except OSError:  # it is closed
+        # The connection is closed.
+        except OSError:
             return False
 
 
 def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
-    """Return the pids of the processes that may speak for an executor.
+    """Return the pids of the processes whose connections count as the executor's.
 
-    For a built-in executor, that is only the executor's own process. For a framework's custom executor, it is every
-    process of the container.
+    For a built-in executor, only the executor's own process counts. For a framework's custom executor, every process of
+    the container counts.
     """
     if executor.pid is None:
         return ()
@@ -84,13 +84,14 @@ def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
 def _find_executor_process(pid: int) -> int:
     """Return the pid of the executor in the container whose first process is `pid`.
 
-    Normally the first process is the executor. But if the first process has created a pid namespace, the executor is
-    its grandchild. The process in between is the namespace's init, which only reaps orphans.
+    Normally the first process is the executor. But if the first process has created a pid namespace, the executor is a
+    grandchild of the first process. The process in between is the namespace's init, which only reaps orphans.
     """
     try:
         own_namespace, child_namespace = (os.readlink(f"/proc/{pid}/ns/{name}") for name in ("pid", "pid_for_children"))
         return pid if own_namespace == child_namespace else _first_child(_first_child(pid))
-    except (OSError, IndexError):  # it has ended
+    # The process has exited.
+    except (OSError, IndexError):
         return pid
 
 

@@ -107,8 +107,8 @@ async def run(flags: AgentFlags) -> None:
 
     tokens = load_executor_tokens(flags)
     auth = configure_authentication(flags, tokens)
-    # The master uses this key to sign the requests that it forwards to this agent. The agent sends it the key when it
-    # registers.
+    # The master uses this key to sign the requests that it forwards to this agent. The agent sends the key to the
+    # master when it registers.
     auth.delegation_key = secrets.token_hex(32)
     audit = AuditLog("agent")
 
@@ -130,7 +130,7 @@ async def run(flags: AgentFlags) -> None:
             log.warning("%s", warning)
     try:
         write_tls_file(flags.work_dir, os.environ)
-    # The disk may be full. That must not stop the agent here, because it frees space further below.
+    # The disk may be full. That must not stop the agent here, because `_read_checkpoint` will free space later.
     except OSError as error:
         log.warning("Cannot pass the changed TLS settings to running executors: %s", error)
 
@@ -248,6 +248,7 @@ async def run(flags: AgentFlags) -> None:
 
 
 def _is_certificate_out_of_date(tls: Tls | None, address: ServerAddress) -> bool:
+    """Check whether the agent's certificate has expired or is not valid yet. Without TLS, the result is False."""
     return tls is not None and is_out_of_date(tls, tls.client.choose_expected_name(address.hostname) or address.ip)
 
 
@@ -256,8 +257,9 @@ async def _read_checkpoint(
 ) -> RecoveredState:
     """Read the checkpoint of the previous agent process, and record this start on disk. Raises OSError.
 
-    The disk may be too full to write to. The agent then deletes cheap garbage first, and next uses up its reserved
-    space. As a last resort, it deletes valuable data one item at a time.
+    The disk may be too full to write to. The agent then makes room in three steps. First it deletes the less valuable
+    files, such as the sandboxes of finished tasks. Next it releases the space that it has held back in `reserve`. As a
+    last resort, it deletes valuable data, such as destroyed volumes, one item at a time.
     """
     work_dir = Path(flags.work_dir)
     await collector.relieve_full_disk(work_dir)
@@ -272,7 +274,7 @@ async def _read_checkpoint(
 def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, recovered: RecoveredState) -> None:
     """Restore the records of the previous agent's executors and nested containers. Raises OSError.
 
-    Then kill the processes that the previous agent has left behind, but that belong to none of these executors.
+    Then kill the previous agent's leftover processes that belong to none of these executors.
     """
     agent.recover(recovered)
     nested.recover({executor.container_id for _, executor in agent.registry.executors() if executor.pid is not None})
@@ -317,7 +319,10 @@ async def _work_until_stopped(
 
 
 async def connect_after_recovery(agent: Agent, master: MasterLink) -> None:
-    """Stay connected to the master, but first wait until every recovered executor has subscribed again or timed out."""
+    """Stay connected to the master, but first wait until every recovered executor has subscribed again or timed out.
+
+    `agent.missing` holds the executors that the agent is still waiting for.
+    """
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
     await master.run()
@@ -356,7 +361,8 @@ def _leave_cluster(flags: AgentFlags, containers: Containers, connection: asynci
     containers.master.send(agent_protocol.Unregister())
     containers.destroy_all()
     forget_agent_id(flags.work_dir)
-    asyncio.get_running_loop().call_later(1.0, connection.cancel)  # leaves a second for sending the message
+    # Wait a second before closing the connection, so that the message can be sent.
+    asyncio.get_running_loop().call_later(1.0, connection.cancel)
 
 
 def _abort(error: Exception) -> None:

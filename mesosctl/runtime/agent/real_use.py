@@ -31,8 +31,9 @@ async def measure_usage(
 ) -> Json:
     """Return the host's usage as JSON. This takes a second, because CPU usage is measured between two samples.
 
-    With `containers`, the result also lists the container of each executor that the caller may see. It lists that
-    container's direct children too, such as the containers of a pod. `container_id` is set only for such children.
+    With `containers`, the result also lists the container of each executor that the caller may see (according to
+    `permit`). It also lists the containers that are nested directly in those, such as the containers of a pod. The JSON
+    field `container_id` is set only for the nested containers.
 
     `usage` is a function that reads the statistics of executors' containers.
     """
@@ -95,9 +96,9 @@ def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) ->
     if used.mem_anon_bytes is not None:
         return used.mem_anon_bytes + (used.mem_swap_bytes or 0)
 
-    # `mem_total_bytes` is missing if the container has no cgroup. `mem_rss_bytes` is then the sum over its processes,
-    # including the command executor. Subtract the executor's memory, because the executor shares most of its pages with
-    # other executors.
+    # `mem_total_bytes` is missing if the container has no cgroup. `mem_rss_bytes` is then the sum over the container's
+    # processes, including the command executor. Subtract the executor's memory, because the executor shares most of its
+    # pages with other executors.
     if executor.is_command and used.mem_rss_bytes and used.mem_total_bytes is None:
         with suppress(OSError):
             resident_pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])

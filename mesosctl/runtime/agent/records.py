@@ -46,7 +46,7 @@ class TaskRecord:
         return self.statuses[-1].state if self.statuses else TaskState.TASK_STAGING
 
     def add(self, status: TaskStatus) -> None:
-        """Add a status. If the previous status has the same state, the new one replaces it, as in Apache Mesos."""
+        """Add a status. As in Apache Mesos, it replaces the previous status if both have the same state."""
         if self.statuses and self.statuses[-1].state is status.state:
             self.statuses.pop()
         self.statuses.append(status)
@@ -128,9 +128,9 @@ class ExecutorRecord:
     state: ExecutorState = ExecutorState.REGISTERING
     pid: int | None = None
     started: int | None = None
-    """The start time of the executor's process, which tells it from a later process with the same pid.
+    """The start time of the executor's process. It distinguishes the process from a later process with the same pid.
 
-    This is set only if an earlier agent process launched the executor.
+    This field is set only if an earlier agent process launched the executor.
     """
     address: ExecutorAddress | None = None
     """Set if the executor uses libmesos' driver."""
@@ -158,7 +158,9 @@ class ExecutorRecord:
 
     @property
     def is_built_in(self) -> bool:
-        """Whether this is one of mesosctl's executors (the command or the default executor), and not a custom one."""
+        """Whether this is one of mesosctl's executors (the command or the default executor), and not a custom
+        executor.
+        """
         return self.is_command or self.info.type is ExecutorInfo.Type.DEFAULT
 
     def tasks(self) -> Iterator[TaskRecord]:
@@ -205,8 +207,9 @@ class ExecutorRecord:
             yield tasks, is_group
 
     def cancel_queued(self, task_id: str) -> list[TaskRecord]:
-        """Remove a queued task and the rest of its task group, and return them. Returns [] if the task is not
-        queued.
+        """Remove a queued task and the rest of its task group from the queue, and return the removed tasks.
+
+        The list is empty if the task is not queued.
         """
         for batch in self.batches:
             task_ids, _ = batch
@@ -265,8 +268,9 @@ class FrameworkRecord:
 def app_of(executor: ExecutorRecord) -> str | None:
     """Return the id of the Marathon app or pod that runs in an executor's container, or None.
 
-    The id is taken from the variable MARATHON_APP_ID. Another framework may pass that variable on by accident, so it is
-    believed only if it matches the task's id. For the app `/shop/web`, the task's id must begin with `shop_web.`.
+    The id is taken from the variable MARATHON_APP_ID. Another framework may pass that variable on to its tasks by
+    accident. So the variable is trusted only if it matches the task's id. For the app `/shop/web`, the task's id must
+    begin with `shop_web.`.
     """
     task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
     if task is None:

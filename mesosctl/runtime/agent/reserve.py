@@ -23,7 +23,7 @@ T = TypeVar("T")
 RESERVED_BYTES = 4 * 2**20
 RESERVED_INODES = 128
 _STEPS = 16
-"""The reserve is released in this many small steps. If all of it were released at once, tasks could take it."""
+"""The reserve is released in this many small steps. If it were released all at once, tasks could take the space."""
 
 
 def is_full(error: OSError) -> bool:
@@ -41,7 +41,8 @@ class Reserve:
     def fill(self) -> bool:
         """Refill the reserve, unless the disk is full. Returns whether the reserve is complete."""
         with suppress(OSError):
-            # The empty files are created in order and deleted from the end, so if the last one exists, all do.
+            # The empty files are created in order, and deleted from the end. So if the last file exists, all files
+            # exist.
             has_inodes = self._inodes.joinpath(str(RESERVED_INODES - 1)).exists()
             if has_inodes and self._path.exists() and self._path.stat().st_size >= RESERVED_BYTES:
                 return True

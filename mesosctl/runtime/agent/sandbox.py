@@ -60,8 +60,9 @@ def grant_group_access(path: str, user: str) -> None:
 def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iterator[Path]:
     """Create the directory `path` inside a sandbox, and yield a safe path to it.
 
-    The yielded path leads to that directory even if the task moves or replaces it. If `owner` is given, the directory
-    belongs to that user. Raises OSError, and LookupError if the user does not exist.
+    The yielded path keeps leading to the created directory, even if the task moves the directory or puts a link in its
+    place. If `owner` is given, the directory belongs to that user. Raises OSError, and LookupError if the user does not
+    exist.
     """
     os.makedirs(sandbox, exist_ok=True)
     with directory_in_sandbox(sandbox, str(path.relative_to(sandbox)), create=True) as directory:
