@@ -1,9 +1,10 @@
 """Handles a framework's ACCEPT call in the Mesos master.
 
-An ACCEPT names offers from one agent, and lists operations on their resources: launching tasks, reserving resources,
-creating volumes and so on. `OfferAcceptor` validates and performs the operations in order. `left` holds the offered
-resources that the operations have not used so far. Whatever is left at the end is returned to the allocator. A task
-that cannot be launched gets a status update that explains why.
+An ACCEPT names offers from one agent, and lists operations on the offered resources: launching tasks, reserving
+resources, creating volumes and so on. `OfferAcceptor` validates and performs the operations in order. Throughout this
+module, the variable `left` holds the offered resources that the operations have not used so far. Whatever is left at
+the end is returned to the allocator, which decides on future offers. A task that cannot be launched gets a status
+update that explains why.
 """
 
 from __future__ import annotations
@@ -51,10 +52,11 @@ class OfferAcceptor:
         self._offers = offers
         self._tasks = tasks
         self._offered_shared_volumes = NOTHING
-        """The shared volumes in the offers of the current ACCEPT, including any that its operations have created.
+        """The shared volumes in the offers of the current ACCEPT, and any that the call's operations have created.
 
-        Several tasks can use a shared volume at once, and Mesos counts one *copy* of the volume for each task. An offer
-        contains only one copy. If the ACCEPT launches several tasks on the volume, the master adds the missing copies.
+        Several tasks can use a shared volume at once. In its accounting, Mesos counts one *copy* of the volume for each
+        task, although no data is copied. An offer contains only one copy. If the ACCEPT launches several tasks on the
+        volume, the master adds the missing copies.
         """
 
     def accept(self, framework: Framework, call: Call.Accept) -> None:
@@ -165,7 +167,7 @@ class OfferAcceptor:
     def _find_extra_shared_copies(self, tasks: Iterable[TaskInfo], left: Resources) -> Resources:
         """Return the additional copies of shared volumes that the tasks need, because `left` has too few.
 
-        Only volumes that were in the offers of this ACCEPT can be copied.
+        The master adds copies only of volumes that were in the offers of this ACCEPT.
         """
         try:
             needed = sum((resources_of(task.resources) for task in tasks), NOTHING).select_shared()
@@ -179,7 +181,9 @@ class OfferAcceptor:
         )
 
     def _check_run_permission(self, framework: Framework, task: TaskInfo) -> str | None:
-        """Return an error message if the task would run as a user that the framework may not use, otherwise None."""
+        """Return an error message if the task would run as a Unix user that the framework may not use, otherwise
+        None.
+        """
         permit = self._state.make_permit(framework.info)
         refused = [user for user in users_of_task(task, framework.info) if not permit.allows("run_tasks", user)]
         return f"Not authorized to launch as user '{refused[0]}'" if refused else None
@@ -207,8 +211,8 @@ class OfferAcceptor:
     ) -> Resources:
         """Perform an operation that converts resources, such as RESERVE or CREATE. Return what is left of the offers.
 
-        The agent is told to store its converted resources. If the operation is invalid or cannot be applied, it is
-        reported as failed and nothing changes.
+        The agent is told to store the converted resources. An operation that is invalid or cannot be applied is
+        reported as failed, and changes nothing.
         """
         problem = (
             validate_operation(operation, framework, agent)
@@ -236,8 +240,9 @@ class OfferAcceptor:
     def _refuse_call(
         self, framework: Framework, ids: Iterable[str], operations: Iterable[Offer.Operation], message: str
     ) -> None:
-        """Refuse a whole ACCEPT. Take back the named offers that the framework holds, and send TASK_DROPPED for each
-        task.
+        """Refuse a whole ACCEPT, and send TASK_DROPPED for each of its tasks.
+
+        If any of the offer `ids` are valid offers to this framework, those offers are taken back.
         """
         for offer_id in ids:
             if offer := framework.offers.get(offer_id):
@@ -277,17 +282,18 @@ class OfferAcceptor:
 
 
 def _is_new_executor(executor: ExecutorInfo | None, framework: Framework, agent: RegisteredAgent) -> bool:
-    """Return whether a launch starts a new executor. A command task (`executor` is None) always starts a new
-    executor.
+    """Return whether a launch starts a new executor.
+
+    `executor` is None for a task that only has a command. Each such task gets a new executor.
     """
     return executor is None or (framework.id, executor.executor_id.value) not in agent.executors
 
 
 def set_allocation_role(operation: Offer.Operation, role: str) -> Offer.Operation:
-    """Return the operation with `role`, the role of the offers, set in the `allocation_info` of all its resources.
+    """Return the operation with `role` filled into the `allocation_info` of all its resources.
 
-    Frameworks without the MULTI_ROLE capability always omit that field, and other frameworks may omit it. A role that a
-    framework has set is not changed.
+    `role` is the role to which the offers were made. Frameworks without the MULTI_ROLE capability always omit
+    `allocation_info`, and other frameworks may omit it. A role that a framework has set is not changed.
     """
 
     def set_role_in_all(resources: Iterable[Resource]) -> tuple[Resource, ...]:
@@ -328,7 +334,7 @@ def _set_task_role(task: TaskInfo, role: str) -> TaskInfo:
 
 
 def _set_owner_role(owner: TaskOrExecutor, role: str) -> TaskOrExecutor:
-    """Return a task or an executor with the allocation role set in its own resources."""
+    """Return a task or an executor with the role set in its `resources`. A task's executor is not changed here."""
     return replace(owner, resources=tuple(_set_resource_role(resource, role) for resource in owner.resources))
 
 

@@ -1,8 +1,8 @@
-"""The two kinds of output of the Mesos master's core, which does no I/O itself.
+"""The two kinds of output of the Mesos master's core, the class `Master`, which does no I/O itself.
 
 An `Action` is I/O that the core asks for: sending a message, closing a stream, probing a host, or writing to the
-registry, the master's durable storage. `server.py` carries the actions out in order. A `stream` is the id of a
-long-lived connection to a scheduler or an agent.
+registry. The registry is the master's durable storage. `server.py` carries the actions out in order. A `stream` is the
+id of a long-lived connection to a scheduler or an agent.
 
 A `Change` is an event in the cluster that is reported to the subscribers of the operator API.
 """
@@ -56,7 +56,7 @@ class ProbeHost(NamedTuple):
     ip: str
     port: int
     stream: str | None
-    """The agent's stream, if it has one.
+    """The agent's stream, or None if the agent is not connected.
 
     If the host's TCP stack has acknowledged everything sent on the stream, the host is alive. The probe then does not
     need to connect to `port`.
@@ -67,7 +67,7 @@ class HostAnswer(Enum):
     """The result of a `ProbeHost`."""
 
     ALIVE = auto()
-    """The host has acknowledged the stream, or accepted a connection."""
+    """The host has acknowledged the data sent on the stream, or accepted a connection."""
     REFUSED = auto()
     """The host is alive, but the agent is not listening."""
     SILENT = auto()
@@ -77,7 +77,7 @@ class HostAnswer(Enum):
 
 
 class Persist(NamedTuple):
-    """Write these changes to the registry, and tell the `Master` when that is done.
+    """Write these keys and values to the registry, and tell the `Master` when they are stored.
 
     Only one `Persist` is pending at a time.
     """
@@ -86,7 +86,7 @@ class Persist(NamedTuple):
 
 
 class Abort(NamedTuple):
-    """Stop this master process. Its service manager starts it again."""
+    """Stop this master process. The service manager, such as systemd, then starts a new process."""
 
     reason: str
 
@@ -127,8 +127,8 @@ class FrameworkRemoved(NamedTuple):
 
 
 Change = TaskAdded | TaskUpdated | AgentAdded | AgentRemoved | FrameworkAdded | FrameworkUpdated | FrameworkRemoved
-"""A change that is reported to subscribed operators.
+"""A change that is reported to the subscribers of the operator API.
 
-The task, agent or framework in it is the master's own mutable record, not a copy. A receiver must read the record at
-once, before it changes again.
+A change refers to the master's own mutable record of the task, agent or framework, and not to a copy. A receiver must
+read the record at once, before the record changes again.
 """

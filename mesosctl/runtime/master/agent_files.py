@@ -1,8 +1,8 @@
 """A proxy in the Mesos master for requests to agents: their state, their sandbox files, and their operator API.
 
-With this proxy, a browser or a laptop only needs to reach the masters. A master that runs with `--logins` never
-forwards a user's password. It *delegates* instead: it sends the agent a signed token that names the user. The token is
-valid only on that agent. The agent then decides what the user may do.
+With this proxy, a browser or a laptop only needs to reach the masters. If the master requires passwords (`--logins`),
+it never forwards a user's password. It *delegates* instead: it sends the agent a signed token that names the user, and
+is valid only on that agent. The agent then decides what the user may do.
 """
 
 from __future__ import annotations
@@ -37,26 +37,30 @@ _NO_SCRIPT_HEADERS = {
     "X-Content-Type-Options": "nosniff",
     "Content-Security-Policy": "sandbox allow-downloads; default-src 'none'",
 }
-"""These keep an agent's response from running scripts in the master's web UI, where the browser is logged in."""
+"""Response headers that keep an agent's response from running scripts in the browser.
+
+Such a script would run on the master's site, where the browser is logged in.
+"""
 _PIECE_BYTES = 2**16
 _TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5, sock_read=30)
 _CALL_TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5)
-"""API calls have no read timeout. A call may wait for a container to exit, or follow a container that prints
-nothing.
+"""The timeout for calls to an agent's operator API, which has no limit on reading.
+
+Such a call may wait for a container to exit, or follow the output of a container that prints nothing.
 """
 
 
 def agent_proxy_routes(server: Server, tls: Client | None, *, delegates: bool) -> list[web.RouteDef]:
     """Return the proxy's routes under `/page/agents/AGENT_ID/`, and the route that lists unreachable agents.
 
-    `tls` has the master's settings for TLS connections (see `TlsChoice`). With `delegates`, agents get tokens instead
-    of passwords.
+    `tls` has the master's settings for outgoing TLS connections. With `delegates`, agents get tokens instead of
+    passwords.
     """
     state = server.master.state
 
     async def handle_proxy_request(request: web.Request) -> web.StreamResponse:
-        # The master's audit log records this request only if it is refused. The agent logs whatever the request
-        # changes.
+        # Mark the request as changing nothing, so that the master's audit log records it only if it is refused. Any
+        # real change is recorded in the agent's audit log.
         amend_audit_entry(request, changes=False)
         agent = state.agents.get(request.match_info["id"])
         if agent is None:
@@ -65,7 +69,8 @@ def agent_proxy_routes(server: Server, tls: Client | None, *, delegates: bool) -
         headers: dict[str, str] = {
             name: request.headers[name] for name in _FORWARDED_REQUEST_HEADERS if name in request.headers
         }
-        # `login` is the authenticated user, and `key` signs the tokens for this agent.
+        # `login` is the authenticated user. `key` signs the tokens for this agent. Each connection of an agent to the
+        # master has its own key, and `agent.stream` is the id of that connection.
         login = login_of(request)
         key = server.delegation_keys.get(agent.stream or "")
         if delegates and login and key:
@@ -143,9 +148,10 @@ async def ask_agent(
 ) -> aiohttp.ClientResponse:
     """Send a request to an agent and return the response.
 
-    If `call` is given, its body is sent with POST; otherwise the request is a GET. The agent may expect TLS where the
-    master has tried plain HTTP, or the reverse. A request that fails after connecting is therefore repeated once,
-    unless its body is a stream. Raise aiohttp.ClientError or OSError if the request fails.
+    `call` is a client's request to the operator API, whose body is forwarded with POST. If `call` is None, a GET is
+    sent. The agent may expect TLS where the master has tried plain HTTP, or the reverse. A request that fails after
+    connecting is therefore repeated once, unless its body is a stream. Raise aiohttp.ClientError or OSError if the
+    request fails.
     """
     is_stream = call is not None and call.content_type == MediaType.RECORDIO
     body: aiohttp.StreamReader | bytes | None = None
@@ -166,6 +172,6 @@ async def ask_agent(
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
-            # `record_failure` returns True if a second try may use the other protocol. It does so at most once.
+            # `record_failure` returns True at most once, to allow a second try with the other protocol.
             if is_stream or not choice.record_failure():
                 raise

@@ -1,14 +1,14 @@
 """Updates the Mesos master's records of tasks and executors from what an agent reports when it registers.
 
-The agent is always right. If the agent no longer has a task, the task is reported to its framework as ended. If the
-agent has a task that the master does not know, the task is added. That happens after a master failover, or when an
-unreachable agent returns.
+The agent is always right. If the agent no longer has a task, the master tells the task's framework that the task has
+ended. If the agent has a task that the master does not know, the master adds the task. Such unknown tasks appear after
+a failover to a new master, or when an unreachable agent returns.
 
-A new master also does not know the tasks and frameworks that ended before the failover. Agents remember these, and
-report them in a separate message, their *history*.
+A new master also does not know the tasks and frameworks that ended before the failover. Each agent remembers its ended
+tasks and frameworks, and reports them in a separate message, the agent's *history*.
 
-The allocator is told about the agent only after this reconciliation. So tasks and executors are removed with
-`recover=False`, which means that their resources are not returned to the allocator.
+The allocator, which decides on offers, is told about the agent only after this reconciliation. So no resources must be
+returned to the allocator yet. That is why tasks and executors are removed with `recover=False`.
 """
 
 from __future__ import annotations
@@ -70,9 +70,9 @@ class AgentReconciler:
     ) -> Framework | None:
         """Return the framework of a task or executor that the agent runs.
 
-        If the master does not know the framework, it recreates the framework from the agent's description in `infos`.
-        Return None if there is no such description. Also return None if the framework has completed, and tell the agent
-        to shut that framework down.
+        If the master does not know the framework, the master recreates it from the agent's description in `infos`.
+        Return None if there is no such description. Also return None if the framework has been removed for good
+        ("completed"), and tell the agent to shut that framework down.
         """
         if framework := self._state.frameworks.get(framework_id):
             return framework
@@ -91,7 +91,7 @@ class AgentReconciler:
         """Make the master's records of the agent's tasks match the `reported` tasks."""
         reports = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
 
-        # The tasks that the master knows. Drop a task that the agent lacks, and repeat a kill that the agent has
+        # First, the tasks that the master knows. Drop a task that the agent lacks, and repeat a kill that the agent has
         # missed.
         for key, task in [*agent.tasks.items()]:
             if key not in reports:
@@ -99,13 +99,13 @@ class AgentReconciler:
             elif key in agent.killed and not task.ended:
                 self._state.send_to_agent(agent, agent_protocol.KillTask(reports[key].framework_id, task.info.task_id))
 
-        # The tasks that only the agent knows.
+        # Second, add the tasks that only the agent knows.
         for key, running in reports.items():
             framework = self._state.frameworks.get(running.framework_id.value)
             if framework is not None and key not in agent.tasks and not _is_end_acknowledged(agent, running.status):
                 self._add_reported_task(framework, agent, running, was_unreachable)
 
-        # The tasks that were unreachable on this agent, and have not come back with it.
+        # Third, end the tasks that were unreachable on this agent, and that the agent has not reported again.
         for framework in self._state.frameworks.values():
             for task in [task for task in framework.unreachable.values() if task.agent_id == agent.id]:
                 self._end_unreturned_task(framework, task)
@@ -113,7 +113,8 @@ class AgentReconciler:
     def _drop_missing_task(self, framework: Framework, task: MasterTask) -> None:
         """Forget a task that the agent does not have, and send TASK_DROPPED unless the task had ended.
 
-        Either the task's launch never reached the agent, or its end has already been acknowledged.
+        The agent can lack a task for two reasons. Either the launch never reached the agent, or the agent has forgotten
+        the task because the scheduler has acknowledged its end.
         """
         if not task.ended:
             message = "Reconciliation: Task is unknown to the agent"
@@ -144,9 +145,10 @@ class AgentReconciler:
     def _add_reported_task(
         self, framework: Framework, agent: RegisteredAgent, report: agent_protocol.RunningTask, was_unreachable: bool
     ) -> None:
-        """Add a running or just ended task that the agent reports, and that the master does not list on that agent.
+        """Add a task that the agent reports, but that the master does not list on that agent.
 
-        If the task or its agent was unreachable, the framework gets a status update.
+        The task may be running or may have just ended. If the task or its agent was unreachable, the framework gets a
+        status update.
         """
         unreachable_task = framework.unreachable.pop(report.task.task_id.value, None)
         task = MasterTask(
@@ -162,8 +164,8 @@ class AgentReconciler:
         self._tasks.add(framework, agent, task)
 
         # If the agent was lost before or during a failover, this master has never known the task, so `unreachable_task`
-        # is None. The framework must still be told. Otherwise the task would run beside its replacement until the
-        # framework next asks for the states of its tasks.
+        # is None. The framework must still be told that the task is back. Otherwise the task would run beside its
+        # replacement until the framework next asks for the states of its tasks.
         if unreachable_task or was_unreachable:
             status = self._state.make_status(
                 framework,
@@ -174,7 +176,8 @@ class AgentReconciler:
                 "Unreachable agent re-registered",
             )
             status = replace(status, healthy=report.status.healthy)
-            # A scheduler acts on the first update about a task's end, so this update must already give the cause.
+            # A scheduler acts on the first update that reports a task's end. So this update must already carry the
+            # agent's message and labels, which explain why the task ended.
             if task.state in TERMINAL:
                 status = replace(status, message=report.status.message or status.message, labels=report.status.labels)
             self._state.send_status_update(framework, status)
@@ -210,7 +213,7 @@ class AgentReconciler:
 
 
 def _is_end_acknowledged(agent: RegisteredAgent, status: TaskStatus) -> bool:
-    """Return whether the scheduler has acknowledged the end of a task, although the agent still reports it."""
+    """Return whether the status reports the end of a task, and the scheduler has already acknowledged that status."""
     return status.state in TERMINAL and status.uuid in agent.acknowledged
 
 

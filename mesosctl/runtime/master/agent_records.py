@@ -26,7 +26,8 @@ class AgentRecord(Struct, frozen=True, omit_defaults=True):
     answers_probes: bool = field(name="answers_probes", default=False)
     """Whether the agent's host has ever answered when a master probed the agent's port.
 
-    If so, no firewall blocks the probes. When such a host stops answering, the master can conclude that it is lost.
+    An answer shows that no firewall blocks the probes. If such a host later stops answering, the master can conclude
+    that the host is lost.
     """
 
 
@@ -35,14 +36,17 @@ AGENTS = RecordKind("agents", AgentRecord)
 
 
 class AgentRecords:
-    """Reads and writes agent records. It remembers what is stored, so as to skip writes that change nothing."""
+    """Reads and writes agent records, and remembers the stored records in order to skip writes that change nothing."""
 
     def __init__(self, registrar: Registrar) -> None:
         self._registrar = registrar
         self._durable: dict[str, AgentRecord] = {}
 
     def recover(self) -> Iterator[tuple[RegisteredAgent, float | None]]:
-        """Yield each agent that earlier masters have stored, with the time when it became unreachable, or None."""
+        """Yield each agent that earlier masters have stored, together with the time when the agent became unreachable.
+
+        The time is None for an agent that is not unreachable.
+        """
         self._durable = self._registrar.read_recovered(AGENTS)
         for agent_id, record in self._durable.items():
             total = Resources.from_messages(record.info.resources)
@@ -53,13 +57,13 @@ class AgentRecords:
             yield agent, record.unreachable
 
     def find_storage_problem(self, agent: RegisteredAgent) -> str | None:
-        """Return why the agent cannot be stored, or None."""
-        # Check the record with all its optional fields set, as a later update may set them.
+        """Return why the agent's record would be too large to store, or None if it fits."""
+        # Check the largest form of the record, with all optional fields set, because a later update may set them.
         record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable=agent.registered, answers_probes=True)
         return self._registrar.find_size_problem(AGENTS, agent.id, record)
 
     def store(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
-        """Store an agent as admitted or, if `unreachable` is a time, as unreachable since then.
+        """Store an agent's record. `unreachable` is when the agent became unreachable, or None if it is reachable.
 
         `done` is called once the record is durable. If the same record is stored already, `done` is called immediately.
         """

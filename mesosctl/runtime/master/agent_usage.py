@@ -29,17 +29,19 @@ _MAX_RESPONSE_BYTES = 2**22
 
 
 def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
-    """Return the route. Its response maps each agent's id to its usage, or to null if the agent did not answer.
+    """Return the route `/page/agents/usage`.
 
-    The query parameter `agent_id` selects agents. `containers=false` asks only for the usage of each host as a whole,
-    and not for its containers.
+    Its response maps each agent's id to the agent's usage, or to null if the agent did not answer. The query parameter
+    `agent_id` selects agents. `containers=false` asks only for the usage of each host as a whole, without the usage of
+    each container.
     """
     request_slots = asyncio.Semaphore(_MAX_PARALLEL_REQUESTS)
 
     async def fetch_usage(request: web.Request, agent: RegisteredAgent) -> object:
         """Return an agent's usage as raw JSON, or None if it gives no valid answer in time."""
         headers: dict[str, str] = {}
-        # `login` is the authenticated caller, and `key` signs the tokens for this agent.
+        # `login` is the authenticated caller. `key` signs the tokens for this agent. Each connection of an agent to the
+        # master has its own key, and `agent.stream` is the id of that connection.
         login = login_of(request)
         key = server.delegation_keys.get(agent.stream or "")
         if login and key:
@@ -56,6 +58,7 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
                 asyncio.timeout(_TIMEOUT_SECONDS),
                 aiohttp.ClientSession(headers=headers) as session,
             ):
+                # The argument None means that there is no request body to forward, so this sends a GET.
                 answer = await ask_agent(session, url, None, agent.info.hostname, TlsChoice(tls))
                 body = bytearray()
                 while len(body) < _MAX_RESPONSE_BYTES and (piece := await answer.content.readany()):

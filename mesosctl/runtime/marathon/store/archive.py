@@ -1,17 +1,18 @@
-"""An in-memory copy of Marathon's store. It turns changes of Marathon's state into keys and values to write.
+"""An in-memory copy of Marathon's key-value store, which turns changes of Marathon's state into values to write.
 
-`Archive` is built from all stored values (see `records.py` for their keys). It gives a new leader the state to start
-from, and gives the API old versions of apps, pods and groups. It does no I/O; `writer.py` does that.
+`Archive` is built from all stored values (see `records.py` for their keys). It provides the state that a newly elected
+Marathon leader starts from, and the old versions of apps, pods and groups that the API shows. This module does no I/O.
+`writer.py` reads and writes the store.
 
 Apps and pods are arranged in a tree of groups, whose root gets a new version with every edit. The store has the current
-tree as flat tables. It also has one `TreeChange` for each version, which lists what that version replaced. An earlier
-tree is rebuilt by undoing these changes.
+tree as three flat *tables*: apps, pods and groups, each by id. For each version of the root, the store also has a *tree
+change*, which lists the table entries that this version replaced. An earlier tree is rebuilt by undoing tree changes.
 
 An *item* is an app or a pod. Each version of an item is stored once, as a *definition*, under a key such as
 `app:<id>@<version>`.
 
-The archive keeps the last `max_versions` tree changes, and the last `max_versions` definitions of each item. It keeps
-an older definition or tree while a stored change, an instance or a running deployment refers to it.
+The archive keeps the last `max_versions` tree changes, and the last `max_versions` definitions of each item. An older
+definition or tree is kept as long as a stored tree change, an instance or a running deployment refers to it.
 """
 
 from __future__ import annotations
@@ -75,9 +76,9 @@ _DISPENSABLE_PREFIXES = (
 )
 """The key prefixes of the records that Marathon can do without. If such a record is damaged, it is skipped."""
 _MAX_MERGED_BYTES = 64 * 1024
-"""The largest size of a merged tree change, far below the size limit of a ZooKeeper node.
+"""Two tree changes are merged only if the result has at most this size.
 
-Two changes are not merged if the result would be larger.
+This is far below the size limit of a ZooKeeper node.
 """
 Item = TypeVar("Item", App, Pod)
 Values = dict[str, bytes | None]
@@ -88,30 +89,31 @@ DefinitionCache = dict[str, Any]
 
 
 class Archive:
-    """The content of the store. Methods that change it return the values that the caller must write."""
+    """The content of the store. Each method that changes the content returns the values that the caller must write."""
 
     def __init__(self, values: dict[str, bytes], max_versions: int) -> None:
         """Load `values`, which are all the keys and values of the store.
 
         Raise msgspec.MsgspecError or zlib.error if the tree or an instance is damaged. Marathon must not start without
-        these records, because it would kill running tasks and destroy their volumes. Other damaged records are skipped,
-        and listed in `unreadable`.
+        these records: it would take their running tasks for unknown ones, kill them, and destroy their volumes. Other
+        damaged records are skipped, and listed in `unreadable`.
         """
         self.unreadable: dict[str, str] = {}
-        """Why each skipped record cannot be read, by key. The record stays in the store until its key is written
-        again.
+        """Why each skipped record cannot be read, by key. The damaged record stays in the store until it is
+        overwritten.
         """
         self._max_versions = max_versions
         self._definitions: dict[str, bytes] = {}
+        """All stored definitions by key, still encoded."""
         self._current = Tables()
         self._changes: dict[str, TreeChange] = {}
-        """The changes of the tree, oldest first. The key is the root version that the change led to."""
+        """The tree changes, oldest first. The key is the root version that the change led to."""
         self._instances: dict[str, StoredInstance] = {}
         self._deployments: dict[str, StoredDeployment] = {}
         self._versions: dict[str, list[str]] = {}
         """The stored versions of each app and pod, oldest first. The key has no version, as in `app:<id>`."""
         self._reference_counts: Counter[str] = Counter()
-        """How many of the stored changes and instances refer to each definition."""
+        """How many of the stored tree changes and instances refer to each definition, by the definition's key."""
 
         self.framework_id: str | None = None
         self.subscribers: list[str] = []
@@ -150,7 +152,10 @@ class Archive:
         return {records.SUBSCRIBERS: encode_value(urls)}
 
     def record(self, changes: Sequence[StateChange]) -> Values:
-        """Apply these changes of Marathon's state to the archive, and return the values to write."""
+        """Apply these changes of Marathon's state to the archive, and return the values to write.
+
+        A `StateChange` can concern the tree, an instance, a deployment, a secret and so on.
+        """
         values: Values = {}
 
         for change in changes:
@@ -339,9 +344,9 @@ class Archive:
     def _prune_tree_changes(self, values: Values) -> None:
         """Remove the tree changes that are older than the last `max_versions`.
 
-        The original tree and the target tree of each running deployment must stay readable. Rebuilding such a tree
-        means undoing every later change. So an old change that is needed for this is not removed, but merged into the
-        next change.
+        Each running deployment refers to two trees: the original and the target. Both must stay readable, and
+        rebuilding a tree means undoing every later tree change. So an old change that leads away from such a tree, or
+        comes after it, cannot simply be removed. It is merged into the next change instead.
         """
         needed = {
             version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
@@ -357,15 +362,16 @@ class Archive:
             if is_oldest and self._changes[version].previous not in needed:
                 self._forget_change(version, values)
             elif following != versions[-1]:
-                # Never merge into the newest change. That would lose the tree just before it, which the new deployment
-                # starts from. This deployment is recorded only after the change, so its trees are not in `needed` yet.
+                # Never merge into the newest change, because the tree just before the newest change would be lost. The
+                # deployment that is now being started has that tree as its original. That deployment is recorded only
+                # after the change, so its trees are not in `needed` yet.
                 self._merge_changes(version, following, values)
 
     def _merge_changes(self, version: str, following: str, values: Values) -> None:
         """Merge a tree change into the following change, unless the result would be too large.
 
-        The tree between the two changes can then no longer be rebuilt, so its definitions can be deleted. Without
-        merging, one stuck deployment would keep every later version of all other apps in the store.
+        The tree between the two changes can then no longer be rebuilt, so the definitions that only this tree used can
+        be deleted. Without merging, one stuck deployment would keep every later version of all other apps in the store.
         """
         later = self._changes[following]
         merged = merge_changes(self._changes[version], later)
@@ -437,7 +443,7 @@ class Archive:
             if before is not None:
                 self._reference_counts[_instance_definition_key(before)] -= 1
 
-        # An executor can make a status so long that the instance would not fit into the storage.
+        # An executor can make a task's status so long that the instance would not fit into one stored value.
         value = encode_value(stored)
         if len(value) > MAX_VALUE_BYTES:
             stored = _without_details(stored)
@@ -513,9 +519,9 @@ class Archive:
 
 
 def _without_details(stored: StoredInstance) -> StoredInstance:
-    """Return a smaller form of the instance: the statuses of its tasks lose their `data`, and long messages are cut.
+    """Return a smaller form of the instance, without the `data` of its tasks' statuses and with long messages cut.
 
-    An executor can make these two fields as large as it likes.
+    An executor can make `data` and `message` arbitrarily large.
     """
 
     def shorten(task: InstanceTask) -> InstanceTask:

@@ -1,11 +1,11 @@
-"""Writes and reads backups of Marathon's store.
+"""Writes and reads backups of Marathon's key-value store.
 
 A backup is a tar file with one member for each stored value. The member's name is the URL-quoted key. The backup's
-checksum is stored as a comment in the tar's pax header, so that releases of mesosctl from before checksums can still
-read the file.
+checksum is not a member, but a comment in the tar's pax header. Older releases of mesosctl, which know nothing of
+checksums, ignore the comment and can still read the file.
 
-A future release may change the format. It would mark such a backup with a member called `format`, which is not a valid
-key. This release refuses a backup with that member.
+A future release may change the format. Such a backup will contain a member called `format`, which is not a valid key.
+This release refuses any backup with that member.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ _LATER_FORMAT_MEMBER = "format"
 _CHECKSUM_KEYWORD = "comment"
 """The keyword under which the pax header has the checksum."""
 _TAR_END = bytes(2 * tarfile.BLOCKSIZE)
-"""What follows the last member of every tar file."""
+"""The end mark, which follows the last member of every tar file."""
 
 
 def write_backup(path: str, values: Mapping[str, bytes]) -> None:
-    """Write a backup that only its owner may read. Raise OSError if that fails.
+    """Write a backup file that only its owner may read. Raise OSError if writing fails.
 
-    The file is written under another name and then renamed, so it is either complete or not there.
+    The file is written under another name and then renamed, so it is either complete or absent.
     """
     unfinished = Path(f"{path}.{os.getpid()}")
     try:
@@ -55,8 +55,8 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
 def read_backup(path: str) -> dict[str, bytes]:
     """Read a backup, verify that it is complete, and return its values by key.
 
-    Raise OSError if it cannot be read, UnknownFormatError if it has a later format, and tarfile.TarError if it is
-    damaged or not a backup.
+    Raise OSError if the file cannot be read, UnknownFormatError if a future release has written it in a new format, and
+    tarfile.TarError if the file is damaged or not a backup.
     """
     values = {}
     with open(path, "rb") as file, tarfile.open(fileobj=file, mode="r:") as tar:
@@ -73,7 +73,8 @@ def read_backup(path: str) -> dict[str, bytes]:
             raise tarfile.ReadError(f"{path} is truncated or damaged")
         checksum = tar.pax_headers.get(_CHECKSUM_KEYWORD, "")
 
-    # Backups from earlier releases have no checksum. Accept such a file only if all its members are named like keys.
+    # Backups from earlier releases of mesosctl have no checksum. Such a file could be any tar file, so accept it only
+    # if every member's name is a key of the store.
     if checksum.startswith("sha256:"):
         if checksum != _compute_checksum(values):
             raise tarfile.ReadError(f"{path} is damaged: its checksum does not match")

@@ -1,24 +1,24 @@
-"""The keys of Marathon's store, and the structs and the encoding of their values.
+"""The keys of Marathon's persistent store, and the structs and the encoding of their values.
 
-Values are JSON, and long ones are compressed. The *root* is the top of the tree of groups, which holds all apps and
-pods. It gets a new version with every change. The keys are:
+Values are JSON, and long values are compressed. All apps and pods are arranged in a tree of groups. The top group is
+the *root*, and gets a new version with every change to the tree. The keys are:
 
     framework              Marathon's framework id
     subscribers            the URLs that events are posted to
     failure:<id>           the last failure of an app's tasks
     history:<id>           the recent events of an app or a pod
     secret:<name>          an encrypted secret
-    handover               a backup or restore that the next leader must carry out first
+    handover               a backup or restore that the next elected Marathon leader must carry out first
     app:<id>, pod:<id>     the current version of an app or a pod
     app:<id>@<version>     one version of an app's definition, which never changes (pods likewise)
-    group:<id>             a group without its content
+    group:<id>             a group's own fields, without the apps, pods and groups inside it
     change:<version>       what was replaced when the root changed to this version
     instance:<id>          an instance, which refers to its app by id and version
-    deployment:<id>        a deployment, which refers to its trees by the root's versions
+    deployment:<id>        a running deployment, with the root's versions before and after the deployment
     job:<id>               a job with its schedule
     job-state:<id>         a job's planned times, runs and history
-    jobs-current           a mark that the stored states of the jobs are up to date. A restore removes it, because
-                           jobs may have run since the backup was made.
+    jobs-current           a mark that the stored states of the jobs are up to date. A restore removes the mark,
+                           because jobs may have run since the backup was made.
 """
 
 from __future__ import annotations
@@ -82,10 +82,10 @@ class GroupNode(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class TreeChange(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The difference between the root's version `previous` and the next version.
+    """The difference between two consecutive versions of the tree. `previous` is the root's older version.
 
-    Each table maps a changed id to a pair of the old and the new value. None means that the app, pod or group did not
-    exist.
+    `apps`, `pods` and `groups` each map a changed id to a pair of the old and the new value. None means that the app,
+    pod or group did not exist.
     """
 
     previous: str = field(name="previous")
@@ -104,7 +104,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     condition: Condition = field(name="condition")
     goal: Goal = field(name="goal")
     incarnation: int = field(name="incarnation")
-    """The number of the task that the instance has or is waiting for, counted from 1."""
+    """Identifies the current or awaited task: 1 for the instance's first task, 2 for its second, and so on."""
     agent: TaskAgent | None = field(name="agent", default=None)
     task: InstanceTask | None = field(name="task", default=None)
     created: float = field(name="created", default=0.0)
@@ -114,7 +114,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     pod: bool = field(name="pod", default=False)
     crashes: CrashSeries | None = field(name="crashes", default=None)
     hold: Hold | None = field(name="hold", default=None)
-    """Set while the instance is kept stopped for a client that reads or fills its volumes."""
+    """Set while the instance is kept stopped, so that a client can read or write the instance's volumes."""
     move: Relocation | None = field(name="move", default=None)
     spare: ReservationSite | None = field(name="spare", default=None)
     """The second reservation of an instance that is moving to another agent."""
@@ -122,7 +122,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The stored form of a `Deployment`. `original` and `target` are the root's versions before and after it."""
+    """The stored form of a `Deployment`. `original` and `target` are the root's versions before and after deploying."""
 
     version: str = field(name="version")
     original: str = field(name="original")
@@ -155,7 +155,7 @@ def decode_value(value: bytes, kind: type[T]) -> T:
 
 
 def is_key(name: str) -> bool:
-    """Return whether a name is a valid key for a backup of the store. That is any key except `handover`."""
+    """Return whether a name can occur as a key in a backup. Every key of the store can, except `handover`."""
     prefixes = (APP, POD, GROUP, CHANGE, INSTANCE, DEPLOYMENT, FAILURE, HISTORY, SECRET, JOB, JOB_STATE, JOBS_CURRENT)
     return name in (FRAMEWORK, SUBSCRIBERS) or name.startswith(prefixes)
 

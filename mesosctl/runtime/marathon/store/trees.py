@@ -1,9 +1,8 @@
-"""Converts between Marathon's tree of groups and the flat tables in which it is stored.
+"""Converts between Marathon's tree of groups and the flat tables in which the tree is stored.
 
 In memory, groups contain apps, pods and other groups. In the store, each app, pod and group has its own entry, so that
 an edit writes only what differs. A `TreeChange` lists the old and the new value of each entry that differs between two
 trees. This module computes such changes, applies and undoes them on the tables, and assembles a tree from its parts.
-`archive.py` is its main user.
 """
 
 from __future__ import annotations
@@ -22,7 +21,11 @@ T = TypeVar("T")
 
 @dataclass
 class Tables:
-    """A tree in flat form, by id: the version of each app and pod, and each group without its members."""
+    """A tree in flat form, as three tables by id.
+
+    `apps` and `pods` have the version of each app and pod. `groups` has each group's own fields, without the apps, pods
+    and groups inside it.
+    """
 
     apps: dict[str, str] = field(default_factory=dict)
     pods: dict[str, str] = field(default_factory=dict)
@@ -49,12 +52,13 @@ class Tables:
 
 
 def diff_trees(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
-    """Return the change from `old` to `new`, and the apps and pods that `new` has added or changed."""
+    """Return the change from `old` to `new`, and the apps and pods that are new or changed in `new`."""
     change = TreeChange(previous=old.version)
     added: list[App | Pod] = []
     for before, after in _pair_differing_groups(old, new):
         old_node, new_node = _to_node(before), _to_node(after)
-        # At least one of `before` and `after` exists. `new` only satisfies the type checker.
+        # At least one of `before` and `after` exists. The final `or new` is never reached, but satisfies the type
+        # checker.
         id = (after or before or new).id
         if old_node != new_node:
             change.groups[id] = old_node, new_node
@@ -90,7 +94,7 @@ def assemble_tree(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods
     for id, pod in pods.items():
         pods_by_group.setdefault(parent(id), {})[id] = pod
 
-    # Build the deepest groups first, so that each group's subgroups exist before it does.
+    # Build the deepest groups first, because a group can only be built from finished subgroups.
     subgroups_by_group: dict[str, dict[str, Group]] = {}
     for id in sorted((id for id in groups if id != ROOT), key=_depth, reverse=True):
         subgroups_by_group.setdefault(parent(id), {})[id] = _make_group(
@@ -117,10 +121,10 @@ def _make_group(
 
 
 def _pair_differing_groups(old: Group | None, new: Group | None) -> Iterator[tuple[Group | None, Group | None]]:
-    """Yield the old and the new form of each group that is not the same object in both trees.
+    """Yield the old and the new form of each group that may have changed.
 
     The old or the new form is None if the group exists in only one tree. Trees are immutable, so a subtree that is the
-    same object in both is unchanged, and is skipped.
+    same Python object in both trees is unchanged, and is skipped.
     """
     if old is new:
         return
@@ -134,7 +138,7 @@ def _pair_differing_groups(old: Group | None, new: Group | None) -> Iterator[tup
 def _diff_items(
     old: Mapping[str, Item], new: Mapping[str, Item], changes: dict[str, tuple[str | None, str | None]]
 ) -> list[Item]:
-    """Enter the apps or pods whose version differs into `changes`, and return their new definitions."""
+    """Enter the apps or pods whose version differs into `changes`. Return the new definitions of those that remain."""
     added = []
     for id in old.keys() | new.keys():
         before, after = old.get(id), new.get(id)

@@ -1,10 +1,11 @@
 """Writes Marathon's changes to ZooKeeper or a file, in order, and calls back once they are stored.
 
-`Archive`, the in-memory copy of the store, immediately turns each change into keys and values. `Writer.run` writes
-these values in the background. Values that are queued during one write are stored together in the next write.
+The *store* is Marathon's persistent keys and values, and a `Storage` is the ZooKeeper node or file that holds them.
+`Archive` is the in-memory copy of the store, and immediately turns each change into keys and values. `Writer.run`
+writes these values in the background. Values that are queued during one write are stored together in the next write.
 
-The writer also carries out a *handover*. That is a backup or a restore that one leader requests, and that the next
-leader performs when it opens the store.
+Only the elected leader among the Marathon servers uses the store. The writer also carries out a *handover*: a backup or
+a restore that one leader requests, and that the next leader performs when it opens the store.
 """
 
 from __future__ import annotations
@@ -75,6 +76,7 @@ class Writer:
     def write(self, values: Values, then: Callable[[], None]) -> None:
         """Queue raw values for writing, and call `then` once they are stored."""
         self._queued_values |= values
+        # A damaged record that is overwritten or deleted is no longer unreadable.
         for key in values:
             self.archive.unreadable.pop(key, None)
         self._callbacks.append(then)
@@ -114,7 +116,8 @@ class Writer:
                 log.info("Wrote a backup to %s", handover.backup)
             if handover.restore is not None:
                 backup_values = await asyncio.to_thread(read_backup, handover.restore)
-                # Jobs may have run since the backup was made, so drop the mark that their states are up to date.
+                # JOBS_CURRENT is a mark that the stored states of the jobs are up to date. Drop the mark, because jobs
+                # may have run since the backup was made.
                 backup_values.pop(records.JOBS_CURRENT, None)
                 self.archive = self._validate_backup(backup_values, handover.restore)
                 restored = backup_values
@@ -123,8 +126,8 @@ class Writer:
 
         if restored is not None:
             # The storage may split a large write into parts. If this leader dies halfway, the next leader repeats the
-            # handover. That leader must not overwrite the backup file with the half-restored store. So first reduce the
-            # request to the restore alone.
+            # handover, and must not overwrite the backup file with the half-restored store. So first remove the backup
+            # from the stored request, and leave only the restore.
             await self._storage.apply(
                 {records.HANDOVER: records.encode_value(records.Handover(restore=handover.restore))}
             )
@@ -136,8 +139,7 @@ class Writer:
         await self._storage.apply({records.HANDOVER: None})
 
     def _validate_backup(self, values: dict[str, bytes], path: str) -> Archive:
-        """Return the archive of a backup's values, after checking that Marathon can store the values and start from
-        them.
+        """Check that Marathon could store a backup's values and start with them, and return their `Archive`.
 
         Raise OSError if a value is too large, unreadable or missing.
         """
@@ -162,8 +164,8 @@ class Writer:
 def _rank_for_writing(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
     """Return a sort key that puts definitions of apps and pods first, and deletions last.
 
-    The storage may split a large write into parts, and Marathon may die between them. With this order, no stored record
-    refers to a definition that is missing.
+    The storage may split a large write into parts, and Marathon may die between two parts. With this order, no stored
+    record ever refers to a missing definition. The key of a definition has the form `app:<id>@<version>`.
     """
     key, value = entry
     is_deletion = value is None
