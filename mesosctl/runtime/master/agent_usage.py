@@ -45,8 +45,8 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
         login = login_of(request)
         key = server.delegation_keys.get(agent.stream or "")
         if login and key:
-            reader = msgspec.structs.replace(login, kind="read", groups=())
-            headers[hdrs.AUTHORIZATION] = delegation_header(key, reader, request.remote)
+            read_only_login = msgspec.structs.replace(login, kind="read", groups=())
+            headers[hdrs.AUTHORIZATION] = delegation_header(key, read_only_login, request.remote)
 
         # An agent's libprocess pid has the form `name@ip:port`.
         _, _, address = agent.pid.partition("@")
