@@ -4,12 +4,13 @@ A bundle is an archive of OS packages, tarballs and Docker images (see `mesosctl
 the archive is a "member". The bundle has packages for one or more "systems", each an operating system with an
 architecture.
 
-`BundleSource` first asks each host which packages and images it needs (the "survey"). These members are uploaded, and
-temporarily become the only package source of apt or dnf. The host's own sources are not changed. Afterwards the
+`BundleSource` first asks each host which packages and images it needs (the "survey"). The needed members are uploaded,
+and temporarily become the only package source of apt or dnf. The host's own sources are not changed. Afterwards the
 uploaded files are deleted.
 
 A `Run` is a set of connected hosts, with the `Facts` that each host has reported about itself. A `Step` is a unit of
-work in a run. It returns a host's "resources": the packages, files and commands that make up the desired state.
+work in a run, and returns the "resources" that a host must have: packages, files and commands. The resources `Command`
+and `Delivery` have two shell scripts. The host runs `apply` if `check` fails.
 """
 
 from __future__ import annotations
@@ -88,7 +89,9 @@ class BundleSource:
         self._other_systems: dict[str, TargetSystem] = {}
         """The systems of the hosts that this bundle has no packages for."""
         self._hosts_needing_mirror: set[str] = set()
-        """The hosts whose system mesosctl cannot make bundles for. They need a mirror of their repositories instead."""
+        """The hosts whose system is not supported by bundles at all. They need a mirror of their repositories
+        instead.
+        """
         self._has_conflicts = False
         """Whether the bundle's packages conflict with the installed packages on some host."""
         self._verified: set[str] = set()
@@ -103,8 +106,9 @@ class BundleSource:
         return {system.folder: _Index(self.bundle, system) for system in self.bundle.manifest.systems}
 
     def provide_tarballs(self, cluster: Cluster) -> None:
-        """Copy the tarballs that the inventory lists from the bundle to this machine. Raise RefusedError if one is
-        missing.
+        """Copy the tarballs that the inventory lists from the bundle to this machine.
+
+        Raises RefusedError if the bundle lacks a tarball.
         """
         self._extract_tarballs(cluster, tarball.list_declared(cluster))
 
@@ -135,8 +139,8 @@ class BundleSource:
             lines = [f"{', '.join(names)}: {problem}" for problem, names in hosts_by_problem.items()]
             raise self._make_mismatch_error(lines)
 
-        # Some hosts install ZooKeeper from a tarball whose version mesosctl pins, even if the inventory lists no
-        # tarball.
+        # Even if the inventory lists no tarball, some hosts install ZooKeeper from a tarball, in a version that
+        # mesosctl itself has pinned.
         if any("zookeeper_package" in step.stage.components for step in steps):
             self._extract_tarballs(run.cluster, tarball.list_pinned_for_hosts(run.cluster, run.facts))
 
@@ -158,8 +162,8 @@ class BundleSource:
         if not installs_software and not any(required_packages.values()):
             return
 
-        # The packages that a host needs depend on which Python the bundle offers for its system. So record that Python
-        # in the facts, and compute the packages again.
+        # The packages that a host needs depend on which Python the bundle offers for the host's system. So record that
+        # Python in the facts, and compute the packages again.
         for host in run.alive:
             host_system = requirements.detect_system(run.facts[host.name])
             if system := self.bundle.system(host_system.os, host_system.architecture):
@@ -192,8 +196,8 @@ class BundleSource:
             run.facts[host.name] = replace(facts, packages=package_removals.parse_answer(answer))
 
         hosts = [host for host in run.alive if installs_software or required_packages[host.name]]
-        # `_indices` is loaded and verified on first use. Make that happen here, before the hosts are surveyed in
-        # parallel.
+        # Reading `_indices` loads and verifies the package indices. Do that here, once, before the hosts are surveyed
+        # in parallel.
         if self._indices:
             run.on_hosts(FACTS_STAGE, hosts, survey_host, shown=False)
         self._verify(member for needs in self.needs.values() for member in _list_members(needs))
@@ -222,7 +226,8 @@ class BundleSource:
     def wrap_steps(self, steps: Sequence[Step]) -> list[Step]:
         """Return the steps with the bundle as their package source.
 
-        Two steps are added. A new first step uploads the members, and a new last step loads the Docker images.
+        Two steps are added. A new first step (the stage PARTS) uploads the members, and a new last step (the stage
+        IMAGES) loads the Docker images.
         """
         local_steps = [Step(step.stage, partial(_use_bundle_packages, step)) for step in steps]
         return [Step(PARTS, self._make_upload_resources), *local_steps, Step(IMAGES, self._make_image_resources)]
@@ -241,6 +246,8 @@ class BundleSource:
             "source": PACKAGE_SOURCE_DIR,
         }
 
+        # The first script defines shell functions. The second reports what the host needs. The third reports which
+        # installed packages the installation would remove.
         return (
             render_script("operations/bundles/offline.sh", {})
             + render_script("operations/bundles/offline_look.sh", variables)
@@ -254,7 +261,8 @@ class BundleSource:
     ) -> None:
         """Parse the output of a host's survey program, and record what the host needs and why the bundle may not fit.
 
-        `answer.all(KEY)` returns the values that the program has printed for a key.
+        `answer.all(KEY)` returns the values that the program has printed for a key. The key "image" lists the images
+        that the host lacks, and "there" lists the files that are already uploaded.
         """
         files, unavailable = self._indices[system.folder].resolve(answer)
         lacking: dict[str, list[str]] = {}
@@ -301,8 +309,9 @@ class BundleSource:
         self._verified |= new
 
     def _make_mismatch_error(self, problems: Iterable[str]) -> RefusedError:
-        """Return the error for a bundle that does not fit the hosts. Its advice is the command that creates a suitable
-        bundle.
+        """Return the error for a bundle that does not fit the hosts.
+
+        The error's advice is normally the command that creates a suitable bundle.
         """
         manifest = self.bundle.manifest
         message = "\n".join(
@@ -359,6 +368,8 @@ class BundleSource:
             "mark": OFFLINE_MARKER,
             "state": digest,
         }
+        # After unpacking, the script writes `digest` to the file `complete`. The check compares that file with
+        # `digest`, so the same members are not uploaded twice.
         not_uploaded = [member for member in members if _get_file_name(member) not in needs.already_uploaded]
         return [
             Delivery(
@@ -392,6 +403,7 @@ class BundleSource:
         resources: list[Resource] = []
         client = quote(facts.docker_engine.client or "docker")
         images = self.bundle.manifest.images if needs.runs_images else ()
+        # An image is loaded unless Docker already has an image with the same name and the same layers.
         for image in images:
             inspect = f"{client} image inspect --format {quote(LAYERS)} {quote(image.name)}"
             file = f"{PACKAGE_SOURCE_DIR}/{_get_file_name(image.file)}"
@@ -417,6 +429,9 @@ def _protect_from_pruning(client: str, image: str) -> Command:
 
     The agent deletes unused images that it has pulled itself, unless they have a tag that the agent did not create. The
     agent may have pulled this image before the bundle was used, and an offline host could not pull the image again.
+
+    `client` is the Docker command. The check succeeds if the extra tag and the image's own name refer to the same image
+    id.
     """
     tag = f"mesosctl-bundle:{hashlib.sha256(image.encode()).hexdigest()[:12]}"
     inspect = f"{client} image inspect --format '{{{{.Id}}}}'"
@@ -488,8 +503,9 @@ def adds_repository(item: Resource) -> bool:
 def _list_required_packages(
     steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts
 ) -> list[tuple[str, Packages]]:
-    """Return the packages that a host must have after these steps, each with the title of the component that needs
-    them.
+    """Return the packages that a host must have after these steps.
+
+    Each group of packages is paired with the title of the component or stage that needs the group.
     """
     requested: list[tuple[str, Packages]] = []
     for step in steps:

@@ -43,9 +43,9 @@ POLL_SECONDS = 0.5
 TASK_ENDING_REFUSALS = frozenset(
     {"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"}
 )
-"""The ids of the refusals which warn that the tasks on their hosts will be stopped."""
+"""The ids of the refusals that mean "the tasks on these hosts will be stopped"."""
 APP_LOSING_REFUSALS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
-"""The ids of the refusals which warn that Marathon will lose all its apps."""
+"""The ids of the refusals that mean "Marathon will lose all its apps"."""
 
 
 class Shortfall(NamedTuple):
@@ -79,7 +79,11 @@ def select_working_apps(
 
 
 def _find_agents_losing_tasks(context: ClusterReader, lost_hosts: Collection[str]) -> set[str]:
-    """Return the host names of agents whose tasks will be stopped, or are gone without Marathon having noticed yet."""
+    """Return the host names of the agents that will lose their tasks, or have already lost them.
+
+    These agents are unreachable, stopped, or covered by an accepted refusal. Marathon may still list their tasks as
+    running.
+    """
     facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
 
     def hostnames(hosts: Collection[Host]) -> set[str]:
@@ -170,8 +174,9 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
         counts = f"{now.ready_count} of {plural(before.wanted, 'instance')} ready"
         return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)
 
-    # A service port has a URL on each ingress host. A host that did not serve the port before the operation need not
-    # serve it now.
+    # A URL is lost if the ingress served it before and does not now. URLs are matched by their route (port and host
+    # name). A service port has one URL on each ingress host, all with the same route. So also exclude each URL that was
+    # already unserved before the operation.
     served_routes = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
     unserved_urls = {url.url for url in before.urls if url.state != UrlState.SERVED}
     lost_urls: list[AppUrl] = []
@@ -182,7 +187,7 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
     if not lost_urls:
         return None
 
-    # Prefer a URL that is known not to be served to one whose state is unknown.
+    # If possible, report a URL that is known not to be served, rather than a URL whose state is unknown.
     worst = min(lost_urls, key=lambda url: url.state == UrlState.UNKNOWN)
     return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
 
@@ -207,7 +212,8 @@ def _is_working(app: AppState) -> bool:
 def _read_revision(app: AppState) -> object:
     """Return a value that changes when somebody changes or scales the app.
 
-    Draining an agent scales an app up and back down, which leaves the value as it was.
+    The app's version would not do, because draining an agent scales the app up and back down. That changes the version,
+    but leaves this value as it was.
     """
     if is_pod(app.spec):
         return definition_of(app.spec)

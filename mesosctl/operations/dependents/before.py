@@ -64,10 +64,12 @@ class Dependent(NamedTuple):
     """The name in messages. A job's name is "job ID", because the id alone does not show that it is a job."""
     definition: Json
     urls: Sequence[AppUrl] = ()
-    """Its URLs that the ingress serves now."""
+    """The app's URLs that the ingress serves now."""
 
     def uses(self) -> Uses:
-        """Parse the definition, and return an object that tells whether it uses DNS names or the ingress."""
+        """Parse the definition, and return an object that tells whether the definition uses DNS names or the
+        ingress.
+        """
         from mesosctl.operations.dependents.uses import Uses  # most runs do not need Marathon's model
 
         return Uses(self.id, self.definition)
@@ -83,11 +85,13 @@ class Withdrawal:
     """The beginning of the message. A colon and the names of the affected dependents follow it."""
     fix: str
     concerns: Callable[[Dependent], bool]
-    """Tells whether a dependent uses what is withdrawn."""
+    """The function that returns whether a dependent uses what is withdrawn."""
     is_announced: bool = False
     """True if the withdrawal is the purpose of the operation, so that it needs no `--accept`."""
     is_certain: bool = True
-    """False if the facts cannot show whether anything is taken away. That then depends on the apps' definitions."""
+    """False if the facts alone cannot show whether anything is taken away, because that depends on the apps'
+    definitions.
+    """
 
 
 class Loss(NamedTuple):
@@ -114,7 +118,7 @@ def uses_names(dependent: Dependent) -> bool:
 def has_urls(dependent: Dependent) -> bool:
     """Whether the dependent uses the ingress.
 
-    The labels are checked too, because the Marathon of mesosctl before 0.4 does not report URLs.
+    The labels are checked too, because the Marathon that mesosctl shipped before mesosctl 0.4 does not report URLs.
     """
     return bool(dependent.urls) or dependent.uses().has_ingress_labels()
 
@@ -205,7 +209,7 @@ class _Accounts(NamedTuple):
     shared: str
     """The default account."""
     by_group: bool
-    """Whether apps in a group run as an account of that group instead."""
+    """Whether each group of apps has its own account, which the group's apps use instead of the default account."""
 
     @classmethod
     def from_flags(cls, flags: Mapping[str, str]) -> _Accounts:
@@ -215,8 +219,9 @@ class _Accounts(NamedTuple):
 def _find_account_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if tasks without a `user` will run under a different Unix account.
 
-    This affects the tasks that write to a directory of their host. An agent makes the new account the owner of a
-    persistent volume, but never changes the owner of a host directory.
+    The change affects the tasks that write to a directory of their host, because the directory still belongs to the old
+    account. Persistent volumes are not affected, because the agent gives them to the new account. Nothing is lost if
+    the new account is root.
     """
     new = _Accounts.from_flags({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
     present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in host_facts if facts.mesos.marathon}
@@ -272,7 +277,8 @@ def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> 
 def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     """Yield a withdrawal if agents get another host name, other attributes or another fault domain.
 
-    It affects the dependents whose placement constraints match such an agent now, and will not afterwards.
+    A dependent is affected if its placement constraints match such an agent now, but will not match the agent
+    afterwards.
     """
     changed: dict[str, tuple[Json, Json]] = {}
     for host in context.limit.hosts:
@@ -322,7 +328,10 @@ def _describe_for_constraints(flags: Mapping[str, str]) -> Json:
 
 
 def _make_agents_withdrawal(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
-    """Return the withdrawal of the agents on `hosts`. It affects dependents whose constraints allow no other agent."""
+    """Return the withdrawal of the agents on `hosts`.
+
+    A dependent is affected if its hostname constraints allow one of these agents, but no agent that stays.
+    """
     names = [host.name for host in hosts]
     gone = [agent_hostname(cluster, host) for host in hosts]
     staying = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
@@ -375,7 +384,8 @@ def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
 def _find_announced_withdrawals(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     """Yield the withdrawals of DNS names and of the ingress, if the operation removes these services on purpose.
 
-    A removal is on purpose if `impact.ends` lists the service's role, or if all hosts with that role leave the cluster.
+    A removal is on purpose in two cases. The service's role is in `impact.ends`, the roles that the operation shuts
+    down. Or all hosts with that role leave the cluster.
     """
     for role, withdrawal in ((Role.NAMES, _NO_NAMES), (Role.INGRESS, _NO_INGRESS)):
         hosts = cluster.with_role(role)

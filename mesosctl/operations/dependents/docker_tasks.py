@@ -31,6 +31,7 @@ def restart_and_wait(
     Returns None on success, and a failure if the apps do not recover in time. If Marathon does not answer at the start,
     Docker is not restarted, and a failure is returned too.
     """
+    # `after` is the module that checks the apps after an operation. This function uses the same time limits.
     listed = wait_until(
         lambda: listing.fetch_in_run(run, marathon_hosts), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
     )
@@ -51,7 +52,8 @@ def restart_and_wait(
     if not (killed_tasks and run.is_alive(host.name)):
         return None
 
-    # Comparing the old list with itself yields the apps that need a replacement for a killed task.
+    # Until Marathon answers again, assume that nothing has been replaced. Passing the old list as the current list
+    # gives exactly that: every app that needs a replacement for a killed task.
     recovering = _find_recovering_apps(before, before, killed_tasks)
 
     def have_recovered() -> bool:

@@ -4,8 +4,8 @@ mesosctl logs in to a Marathon host over SSH, and makes the HTTP requests from t
 that host. This works even while passwords and CAs are being replaced, or if the operator's machine has lost its copy of
 the credentials.
 
-Fetching takes one round trip, because it reuses an open SSH connection. A `Run` holds these connections. They were
-opened to gather the "facts", which are what each host reports about itself.
+An operation begins by connecting to the hosts, and by gathering their "facts": what each host reports about itself. A
+`Run` reuses those SSH connections, so fetching the list takes only one round trip.
 """
 
 from __future__ import annotations
@@ -108,8 +108,9 @@ def fetch_in_run(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) ->
 def _build_program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
     """Return the shell program that requests the listing on a Marathon host.
 
-    The program prints each response with the shell function `tell KEY VALUE`. Apps and pods are requested at the same
-    time, but printed one after the other, because long lines would get mixed up.
+    The program prints each response with the shell function `tell KEY VALUE`. To save time, the pods are requested and
+    printed in the background while the apps are requested. The apps are kept in a variable until the background job has
+    ended, because two long lines that are printed at once would get mixed up.
     """
 
     def get(path: str) -> str:

@@ -1,8 +1,8 @@
 """Checks that an operation harms no app or job without the operator's knowledge.
 
 Each operation on a cluster gets one `Dependents` object. The runner (`operations/runner.py`) calls its `check` while
-planning, `note_working` right before the first change, and `await_working` after the last change. The checks themselves
-are in the modules `before` and `after`.
+planning, `note_working` right before the first change, and `await_working` after the last change. The module `before`
+has the checks for planning, and the module `after` has the final check.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Dependents:
     impact: Impact
     """The operation's own description of its effect on apps.
 
-    Its `checks_apps_afterwards` is False if the apps cannot be checked afterwards, for example because Marathon will be
+    `impact.checks_apps_afterwards` is False if the final check is impossible, for example because Marathon will be
     stopped.
     """
     lost: Collection[str]
@@ -39,19 +39,21 @@ class Dependents:
     """Marathon's apps before the first change, or None if Marathon has not been asked or did not answer."""
     _has_asked_marathon: bool = field(default=False, init=False)
     _ids_with_losses: set[str] = field(default_factory=set, init=False)
-    """The ids of the apps, pods and jobs that `losses` lists. They need not work afterwards."""
+    """The ids of the apps, pods and jobs that `losses` lists. They are not required to work after the operation."""
 
     def check(self) -> None:
-        """Find out what apps and jobs will lose, such as secrets or URLs, and store it in `losses`.
+        """Find out what apps and jobs will lose, such as secrets or URLs, and store the result in `losses`.
 
-        Raises RefusedError for a loss that is not the purpose of the operation, unless the operator has accepted it.
+        A loss that is the purpose of the operation is only announced. Any other loss raises RefusedError, unless the
+        operator has accepted that loss with `--accept`.
         """
         withdrawals = before.find_withdrawals(self.context, self.impact)
         if not withdrawals:
             return
 
-        # A withdrawal is something that the operation takes away from apps. If no withdrawal is certain, nothing may be
-        # lost at all. In that case, do not fetch the jobs, and do not warn if Marathon does not answer.
+        # A withdrawal is something that the operation takes away from apps. Some withdrawals are only possible, and not
+        # certain. If all are of that kind, it may be that nothing is lost. In that case, do not fetch the jobs, and do
+        # not warn if Marathon does not answer.
         is_certain = any(withdrawal.is_certain for withdrawal in withdrawals)
         self._fetch_listing(with_jobs=is_certain)
         if self._listing is None:
@@ -66,10 +68,13 @@ class Dependents:
         self.losses = list(map(str, losses))
 
     def note_working(self, *, afresh: bool) -> AppWatch | None:
-        """Record which apps work, right before the first change. Pass `afresh` if time has passed since `check`.
+        """Record which apps work, right before the first change.
 
-        Return a function for restarts that kill tasks. That function makes the restart, and then waits for the apps to
-        recover. Return None if the apps cannot be checked afterwards, or if there are no apps.
+        With `afresh`, Marathon is asked again, even if `check` has already asked.
+
+        Return a function through which the operation makes any restart of Docker that kills tasks. That function makes
+        the restart, and then waits for the apps to recover. Return None if the apps cannot be checked afterwards, or if
+        there are no apps.
         """
         if not self.impact.checks_apps_afterwards:
             return None

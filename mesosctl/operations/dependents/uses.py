@@ -55,14 +55,15 @@ class Uses:
     def would_lose_url(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
         """Whether an ingress with these settings would stop serving one of the URLs in `served`.
 
-        The answer is False for an unreadable definition. Every `mesosctl bootstrap` calls this method, so True would
-        make every bootstrap fail its safety checks. If such an app does lose a URL, the check after the operation
-        notices.
+        Unlike the other methods, this method returns False for an unreadable definition. Every `mesosctl bootstrap`
+        calls this method, so returning True would stop every bootstrap. If such an app does lose a URL, the check after
+        the operation reports the loss.
         """
         ingress = IngressFacts(public_groups=frozenset(settings.groups), service_ports=tuple(settings.ranges))
         routes = {route.index: route for route in self._list_routes()}
         for url in served:
             if route := routes.get(url.port_index):
+                # A URL without a host name is served at the app's service port.
                 loses_port = not url.host_name and route.port and not ingress.allows_service_port(route.port)
                 if loses_port or not ingress.serves(route):
                     return True
@@ -79,7 +80,7 @@ class Uses:
 def _parse_definition(id: str, definition: Json) -> RunSpec | None:
     """Return the parsed app or pod, or None if the model cannot read it. A job is returned as an app."""
     try:
-        # The ids of apps and pods are paths, so this is a job.
+        # Only the id of a job has no leading slash.
         if not id.startswith("/"):
             return make_job_app(read({"id": id, "run": definition}, JobSpec))
         # Drop the fields that Marathon adds to a definition, such as its version and tasks.
