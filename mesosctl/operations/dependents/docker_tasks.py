@@ -41,9 +41,9 @@ def restart_and_wait(
     # Note the ready tasks on this host, which the restart will kill.
     agent = run.facts[host.name].mesos.agent
     hostnames = {*host.aliases, agent.flags.get("hostname") if agent else None}
-    before = _decode_docker_apps(listed)
+    apps_before_restart = _decode_docker_apps(listed)
     killed_tasks: set[str] = set()
-    for app in before.values():
+    for app in apps_before_restart.values():
         for instance in app.instances:
             if instance.ready and instance.host in hostnames:
                 killed_tasks.add(instance.task)
@@ -54,11 +54,11 @@ def restart_and_wait(
 
     # Until Marathon answers again, assume that nothing has been replaced. Passing the old list as the current list
     # gives exactly that: every app that needs a replacement for a killed task.
-    recovering = _find_recovering_apps(before, before, killed_tasks)
+    recovering = _find_recovering_apps(apps_before_restart, apps_before_restart, killed_tasks)
 
     def have_recovered() -> bool:
         if current := listing.fetch_in_run(run, marathon_hosts):
-            recovering[:] = _find_recovering_apps(before, _decode_docker_apps(current), killed_tasks)
+            recovering[:] = _find_recovering_apps(apps_before_restart, _decode_docker_apps(current), killed_tasks)
         return not recovering
 
     with run.show_waiting(host, f"new tasks of {list_some(recovering, 'apps')}"):
