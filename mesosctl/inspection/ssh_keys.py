@@ -1,10 +1,10 @@
-"""Searches the authorized_keys files of all accounts on the hosts for the cluster's SSH keys.
+"""Searches the authorized_keys files of all accounts on the hosts for the cluster's SSH keys, for `mesosctl keys`.
 
-mesosctl keeps two marked blocks in those files. One block has the operators' keys. The other has the *nodes' key*,
-which the masters use to log in to the other hosts. The machine that runs mesosctl stores a key of each kind.
+mesosctl keeps two marked blocks in those files. One block has the operators' keys. The other block has the *nodes'
+key*, which the masters use to log in to the other hosts. The machine that runs mesosctl stores its own operator key,
+and a copy of the nodes' key.
 
-The search finds every key in the two blocks, and also finds revoked keys outside them. The `mesosctl keys` commands use
-it.
+The search finds every key in the two blocks. Outside the blocks, it only looks for keys that have been revoked.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
+# This script is appended to `accounts.sh`, which defines `each_file`, `list_keys` and `$settings`. The first command
+# prints the keys of every authorized_keys file. The second command picks AuthorizedKeysCommand from sshd's settings,
+# unless it is `none`, and prints it under the key `command`. The last `sed` begins each line with `$n`, a random marker
+# by which mesosctl recognizes the script's output.
 _LIST_KEYS_SCRIPT = r"""{
 	each_file list_keys
 	printf '%s\n' "$settings" | sed -n '/ none$/d; s/^authorizedkeyscommand /command\t/p'
 } | sed "s/\t/ /; s/^/$n /"
 """
-"""Shell commands that print the keys, and sshd's AuthorizedKeysCommand.
-
-`accounts.sh` defines `each_file`, `list_keys` and `$settings`. The last `sed` begins each line with `$n`, a random
-marker that sets the script's output apart from any other.
-"""
+"""Shell commands that print the keys, and sshd's AuthorizedKeysCommand."""
 
 
 class Section(StrEnum):
@@ -111,8 +111,9 @@ def list_keys(run: Run) -> KeyList:
         occurrences_by_key.setdefault(occurrence.key, []).append(occurrence)
 
     def make_listed_key(kind: str, public: str, file: Path | None = None) -> ListedKey:
-        """Return a key with its occurrences. The key is removed from `occurrences_by_key`, so it is listed only
-        once.
+        """Return a key with its occurrences.
+
+        The key is removed from `occurrences_by_key`, so that it is listed only once.
         """
         key = extract_key(public)
         return ListedKey(
@@ -150,9 +151,13 @@ def search_accounts(run: Run, revoked: str) -> KeySearch:
 
 
 def _parse_occurrences(host: str, answer: PrintedValues) -> Iterator[KeyOccurrence]:
-    """Parse lines of the form `ACCOUNT<tab>FILE<tab>IS_READ<tab>SECTION LINE`, and skip malformed ones."""
+    """Parse lines of the form `ACCOUNT<tab>FILE<tab>IS_READ<tab>SECTION LINE`, and skip malformed lines.
+
+    IS_READ is 0 if sshd does not read that file for that account.
+    """
     for value in answer.all("key"):
-        # Any user can write these lines, and they are printed on the operator's terminal, so remove control characters.
+        # Any user of the host can put text into an authorized_keys file, and that text will be printed on the
+        # operator's terminal. So remove control characters.
         fields = [_make_printable(text) for text in value.split("\t", 3)]
         section, _, line = fields[-1].partition(" ")
         if len(fields) == 4 and section in tuple(Section):

@@ -1,9 +1,11 @@
 """Gathers the status of a cluster, for `mesosctl status` and for other commands that need to know its health.
 
 Each host runs one shell program that queries systemd and all of the host's services. The *components* are ZooKeeper,
-the masters, the agents, Marathon and so on. Each component has a `probe` object, which does three things. It supplies a
-part of the shell program (`ask`). It parses one host's answer into a *standing*, the state of the service on that host
-(`read`). And it combines the standings of all hosts into the component's *health* (`judge`).
+the masters, the agents, Marathon and so on. Each component has a `probe` object with three methods:
+
+- `ask` returns the component's part of the shell program.
+- `read` parses one host's answer into a *standing*, which is the state of the service on that host.
+- `judge` combines the standings of all hosts into the component's overall *health*.
 
 The fields of `systemctl show` are described in systemctl(1) and org.freedesktop.systemd1(5).
 """
@@ -60,15 +62,16 @@ class ClusterStatus:
     out_of_date: Problem | None = None
     """Set if the inventory or the secrets on this machine are out of date."""
     disasters: tuple[Problem, ...] = ()
-    """Problems saying that ZooKeeper has lost its data or its quorum. Empty until `with_disasters` has looked for
-    them.
+    """The problems which say that ZooKeeper has lost its data or its quorum.
+
+    `gather_status` leaves this field empty. Call `with_disasters` to fill it.
     """
     unlisted: tuple[Problem, ...] = ()
-    """The registered agents and the leading master that the inventory does not list, with a problem for each."""
+    """Problems about registered agents, or a leading master, that the inventory does not list."""
 
     @property
     def green(self) -> bool:
-        """Whether the cluster works, no certificate is about to expire, and no restore keeps an app stopped."""
+        """Whether all is well: the cluster works, no certificate is about to expire, and `held_apps` is empty."""
         return self.is_working and not self.expiring_certificate_kinds and not self.held_apps
 
     @property
@@ -81,8 +84,8 @@ class ClusterStatus:
     def is_working(self) -> bool:
         """Whether all services and components are healthy, and no disk is full. The state of apps does not count.
 
-        A healthy service runs, is enabled, and is part of its quorum or registered with the master. Nothing may prevent
-        it from starting again after a restart.
+        A healthy service runs, is enabled, and is part of its quorum or registered with the master. The service must
+        also be able to start again if it is restarted (see `is_host_working`).
         """
         return (
             not self.disasters
@@ -99,7 +102,10 @@ class ClusterStatus:
 
     @property
     def held_apps(self) -> tuple[HeldApp, ...] | None:
-        """The apps and pods that a restore keeps stopped, or None if Marathon does not report them."""
+        """The apps and pods that are kept stopped while their volumes are restored from a backup.
+
+        The value is None if Marathon does not report such apps.
+        """
         marathons = self.healths.get("marathon")
         return marathons.held_apps if isinstance(marathons, MarathonHealth) else None
 
@@ -116,8 +122,9 @@ class ClusterStatus:
 
     @property
     def has_component_trouble(self) -> bool:
-        """Whether any component reports that something is wrong. Right after a start, such trouble often ends by
-        itself.
+        """Whether any component reports that something is wrong.
+
+        Right after a start of the cluster, such trouble often ends by itself.
         """
         return any(health and health.describe(frozenset()).trouble for health in self.healths.values())
 
@@ -152,7 +159,7 @@ def is_host_working(host: HostStatus) -> bool:
 
 
 def _cannot_run_some_apps(host: HostStatus) -> bool:
-    """Whether the host's agent has set aside an unusable volume or resource, or its Docker engine is stopped.
+    """Whether the host's agent has stopped offering a damaged volume or resource, or its Docker engine is stopped.
 
     `is_host_working` ignores these faults, so that they do not keep `mesosctl patch` from updating the host.
     """
@@ -231,9 +238,9 @@ def gather_status(run: Run) -> ClusterStatus:
 def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     """Return the status with `disasters` filled in, which says whether ZooKeeper has lost its data or its quorum.
 
-    That check needs the hosts' full facts, which take time to gather. So it is skipped if the cluster works and no
-    framework is disconnected. A disconnected framework is suspicious, because a Marathon that has lost its state leaves
-    its old framework behind.
+    That check needs detailed facts from the hosts, which take time to gather. So the check is skipped if the cluster
+    works and no framework is disconnected. A disconnected framework is suspicious, because a Marathon that has lost its
+    state registers anew and leaves its old framework behind.
     """
     standings = (standing for host in status.hosts for standing in host.standings.values())
     has_disconnected_frameworks = any(
@@ -355,14 +362,15 @@ def _explain_exiting_service(host: str, service: str, log: Sequence[str]) -> Pro
     if any("Incompatible agent info" in line for line in log):
         fix = "`mesosctl bootstrap`, with the attributes, resources and port that it had before in the inventory"
         return replace(problem, title="agent refuses its configuration", fix=fix)
-    # `doctor` hides this problem if its own check `ports` has found the program that occupies the port.
+    # `symptom_of` names a check of `mesosctl doctor`. If that check, `ports`, finds the program that occupies the port,
+    # `doctor` reports that program instead of this problem.
     if any("address already in use" in line.lower() for line in log):
         return replace(problem, symptom_of="ports")
     return problem
 
 
 def _parse_service_state(name: str, text: str, uptime: float) -> ServiceState:
-    """Parse the output of `systemctl show` for a service. `uptime` is the host's, in seconds."""
+    """Parse the output of `systemctl show` for a service. `uptime` is the number of seconds since the host booted."""
     fields = dict(part.split("=", 1) for part in text.split() if "=" in part)
     if fields.get("LoadState") != "loaded":
         return ServiceState(name=name, state="missing")

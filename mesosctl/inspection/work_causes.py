@@ -1,9 +1,11 @@
 """Finds the problems for `mesosctl doctor` that only show when the cluster tries to run apps.
 
-A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from two sources. One is the
-test tasks that `doctor` launches on the agents (the *probes*). The other is `status.troubled_apps`, Marathon's
-diagnoses of the apps that do not work. Such a diagnosis has an unrelated field `app.cause`, which is Marathon's short
-code for the reason, such as "resources".
+A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from two sources. The first
+source is the *probes*, which are test tasks that `doctor` launches on the agents. The second source is
+`status.troubled_apps`, which has Marathon's diagnoses of the apps that do not work.
+
+A diagnosis has a field `cause` too, but that field is only a short code such as "resources". The text here calls that
+code the app's *reason*.
 
 An app that is broken through its own fault is not a cause. `doctor` only lists the app, and the cluster stays healthy.
 """
@@ -33,16 +35,16 @@ from mesosctl.tasks.ports import list_outgoing_connections
 JOB_BLOCKED = "job-blocked"
 
 _LACK_OF_AGENTS_REASONS = ("resources", "ports", "constraint", "no-offers")
-"""The reasons why an app waits, if one more agent might end the wait."""
+"""The reasons for waiting that one more agent might remove."""
 _OWN_FAULTS = (
     "port-closed",
     *("constraint", "resources", "ports", "role", "gpus-reserved", "secret", "set-aside"),
     *(UrlReason.BAD_LABEL, UrlReason.TAKEN, UrlReason.PORT_NOT_ALLOWED, UrlReason.OTHER_GROUP),
     *(UrlReason.NO_HTTPS, UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE),
 )
-"""The reasons that lie in an app's own definition, for an app that waits or cannot be reached.
+"""The reasons that are the app's own fault, because they follow from its definition.
 
-All other reasons are the cluster's fault.
+If an app waits or cannot be reached for any other reason, that is the cluster's fault.
 """
 
 
@@ -55,7 +57,7 @@ def list_drained_agents(status: ClusterStatus) -> tuple[str, ...]:
 def find_apps_awaiting_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     """Yield causes for apps that wait for an agent which is drained, or is no longer in the inventory.
 
-    An app may wait because its volume is on that agent, or because it fits nowhere else while an agent is drained.
+    An app may wait because its volume is on that agent. It may also wait because no other agent has room for it.
     """
     agents = {name for host in cluster.with_role(Role.AGENT) for name in host.aliases}
     awaiting_volume = [app for app in status.troubled_apps if app.cause == "volume"]
@@ -84,8 +86,8 @@ def find_stopped_docker_engines(
     """Yield a cause for agents that accept Docker tasks while their engine is stopped.
 
     The probes do not notice a stopped engine, because their tasks use no image. If mesosctl does not manage Docker
-    (`docker.source: none`), the engine may be stopped on purpose. It is then only reported once an app fails or waits
-    because of it.
+    (`docker.source: none`), the operator may have stopped the engine on purpose. Such an engine is only reported once
+    it makes an app fail or wait.
     """
     failing = {host for app in status.troubled_apps if app.cause in ("launch", "docker") for host in app.hosts}
     hosts = []
@@ -123,15 +125,16 @@ def find_cut_off_agents(status: ClusterStatus, explained_hosts: Collection[str])
 def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
     """Yield causes for correctly defined apps that cannot run. Apps with the same reason share a cause.
 
-    The caller uses this only if nothing else seems wrong with the cluster. `crowded_out` has the ids of the apps that
-    lack resources only because other tasks are using them.
+    The caller uses this function only if nothing else seems wrong with the cluster. `crowded_out` has the ids of the
+    apps that lack resources only because other tasks are using those resources.
     """
     by_reason: dict[str, list[Diagnosis]] = {}
     for app in status.troubled_apps:
         if app.cause == "held" and status.held_apps is not None:
-            # "held" means that a mesosctl command keeps the app stopped. If that command is a restore,
-            # `find_held_apps_and_jobs` reports the app. Any other hold ends by itself. An older Marathon does not list
-            # the held apps (None), so its holds are reported below.
+            # "held" means that a mesosctl command keeps the app stopped. There is nothing to report here:
+            # `find_held_apps_and_jobs` reports the apps that a restore holds, and other commands release their apps by
+            # themselves. The exception is an older Marathon, which does not list the held apps. `held_apps` is then
+            # None, and the app is reported below.
             continue
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
@@ -168,7 +171,7 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
 def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
     """Yield causes for the apps that a restore keeps stopped, and for jobs that are blocked by an unreachable host.
 
-    They will not run again until somebody acts.
+    These apps and jobs will not run again until the operator acts.
     """
     if apps := status.held_apps:
         evidence = _join_first_lines([f"{app.id}: {app.message}" for app in apps])
@@ -231,8 +234,9 @@ def is_covered_by_probes(
 ) -> bool:
     """Whether `cause` is about blocked connections between hosts, and only repeats what the probes have found.
 
-    Both checks can notice a firewall that blocks the tasks' ports. The probes' cause is more useful, because it points
-    to the host whose firewall must be changed.
+    `doctor` tests the connections between hosts, and reports failures as the cause `node-ports`. Both that test and the
+    probes can notice a firewall that blocks the tasks' ports. The probes' cause is more useful, because it points to
+    the host whose firewall must be changed.
     """
     if cause.id != "node-ports":
         return False
@@ -241,9 +245,9 @@ def is_covered_by_probes(
     for name in cause.hosts:
         for other, port in list_outgoing_connections(cluster, cluster.host(name)):
             outcome = facts[name].port_probes.get((other.address, port.number), "open")
-            # `port.last` is set only for a range of ports, and the only such range is the tasks' ports. The connection
-            # test used the first port of the range. No task has to listen on that port, so a refused connection is not
-            # a fault.
+            # `port.last` is set only for a range of ports, and the only such range is the tasks' ports. A failed
+            # connection to that range is explained if the probes have found the same host blocked. A refused connection
+            # is harmless too, because the test uses the range's first port, where no task needs to listen.
             is_explained = bool(port.last) and (other.name in blocked or outcome == "refused")
             if outcome != "open" and not is_explained:
                 return False

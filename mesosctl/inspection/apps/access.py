@@ -1,12 +1,12 @@
 """Finds out how an app can be reached: its URLs, DNS names and virtual IPs (VIPs), with the warnings about them.
 
 `app show` and the commands that deploy an app print this information. URLs are served by the ingress, the cluster's
-HAProxy. There are two kinds. An app can request host names with its labels, and those URLs are marked as `required`. In
-addition, each of the app's service ports gives it a URL such as `http://INGRESS:10001`.
+HAProxy. An app gets URLs in two ways. The app's labels can request host names, and the resulting URLs are marked as
+`required`. In addition, each of the app's service ports gives the app a URL such as `http://INGRESS:10001`.
 
-A current Marathon returns all of this in an app's "overview", including whether the ingress really serves each URL. The
-Marathon of mesosctl before 0.4 only reports "routes", each of which describes how one port of an app should be
-published. The URLs are then derived from the routes, and marked as unconfirmed.
+A current Marathon returns all of this in an app's "overview", including whether the ingress really serves each URL.
+Before mesosctl 0.4, Marathon has no overview, and only reports "routes". A route describes how one port of an app
+should be published. For such a Marathon, this module derives the URLs from the routes, and marks them as unconfirmed.
 """
 
 from __future__ import annotations
@@ -47,10 +47,10 @@ class AppAccess:
 
     @property
     def has_loss_warning(self) -> bool:
-        """Whether a warning says that work was lost or that data will be lost, which can happen even if the app works.
+        """Whether a warning says that work was lost or that data will be lost. This can happen even if the app works.
 
-        Work was lost if a task was killed before it had shut down. Data will be lost if the image writes to a path that
-        has no persistent volume.
+        Work was lost if a task was killed before it had finished shutting down. Data will be lost if the image writes
+        to a path that has no persistent volume.
         """
         return any(
             warning.code in (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME) for warning in self.warnings
@@ -69,8 +69,8 @@ class AppAccess:
     def unserved(self) -> list[AppUrl]:
         """The URLs that are not served, although the app's labels request them.
 
-        An app's labels can assign it to a group of load balancers. If this ingress is not in that group, the app's URLs
-        are listed here too.
+        An app's labels can assign the app to a group of load balancers. If this cluster's ingress is not in that group,
+        the app's URLs are listed here too.
         """
         unserved = (url for url in self.urls if url.state == UrlState.NOT_SERVED)
         return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
@@ -79,8 +79,8 @@ class AppAccess:
     def no_response_warnings(self) -> tuple[str, ...]:
         """A warning if the app does not respond at any of its URLs, or else an empty tuple.
 
-        This applies only to an app whose labels request no URL. The deployment of such an app succeeds even if the app
-        does not respond, so the user would not notice without this warning.
+        The warning is only given for an app that has no `required` URL. If a required URL does not work, the deployment
+        fails, and the user notices. The deployment of any other app succeeds even if the app does not respond.
         """
         closed = [url for url in self.urls if url.reason == UrlReason.TASKS_UNREACHABLE]
         if not closed or self.served or self.unserved:
@@ -177,14 +177,16 @@ def _derive_route_urls(
 ) -> Iterator[AppUrl]:
     """Yield the URLs at which the ingress should serve one port of an app, each marked as unconfirmed.
 
-    Each host name of the route gives one URL. If the route has a service port, each ingress host gives another URL. If
-    the route belongs to a different group of load balancers, the result is at most one entry that says so.
+    Each host name of the route gives one URL. If the route has a service port, each ingress host gives another URL.
+
+    The route may belong to a group of load balancers that does not include this ingress. There are then no URLs, and at
+    most one entry is yielded, which explains why.
     """
     # The URLs are built with only the first of the route's paths.
     route = IngressRoute(id, answer.index, groups=answer.groups, hosts=answer.hosts, paths=answer.paths[:1])
     if not settings.serves(route):
-        # `is_reported` is false if the settings are only assumed defaults. The ingress may then serve the group after
-        # all, so nothing is claimed.
+        # `is_reported` is false if the settings are only assumed defaults. The real ingress may then serve the group
+        # after all, so do not report the route as unserved.
         if settings.is_reported:
             yield AppUrl(
                 url="",
@@ -217,7 +219,7 @@ def _derive_route_urls(
 def _make_curl_command(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
     """Return a curl command that fetches one of the HTTPS URLs through the first ingress host, without DNS.
 
-    Returns "" unless one of the URLs has a certificate from the cluster's own CA.
+    The command passes the cluster's own CA to curl. So the result is "" unless a URL has a certificate from that CA.
     """
     if not cluster or not cluster.secure or not cluster.with_role(Role.INGRESS):
         return ""

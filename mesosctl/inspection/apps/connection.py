@@ -1,12 +1,12 @@
 """Decides which Marathon an `app`, `job` or `secret` command talks to, and with which credentials.
 
-Most of these commands only need Marathon's address and a user. If the user gives no address, the address comes from the
+Most of these commands only need Marathon's address and a user. If no address is given, the address comes from the
 inventory, the YAML file that declares the cluster. If there is no inventory either, the command uses the local test
-cluster of `mesosctl dev`, provided that it is running. `ClusterConnection` also provides clients for the Mesos master
+cluster of `mesosctl dev`, if that cluster is running. `ClusterConnection` also provides clients for the Mesos master
 and the agents of the same cluster.
 
 A `Login` is a user name with its password. A secured cluster has passwords and certificates, which together are its
-`vault`. This machine keeps a copy of the vault in a state folder.
+`vault`. This machine keeps a copy of the vault in a folder for that cluster, the state folder.
 """
 
 from __future__ import annotations
@@ -69,10 +69,11 @@ def _fail_without_password(name: str, server: str) -> str:
 
 
 class ClusterConnection(ClusterApis):
-    """Gives a command a client for the selected Marathon, and the inventory if there is one.
+    """Gives a command a client for the selected Marathon (`marathon`), and the inventory's cluster (`cluster`).
 
-    Both are opened on first use. `ask_password` prompts for a password, and gets the names of the user and the server.
-    `find_dev` returns the running cluster of `mesosctl dev`, if any.
+    The client is created, and the inventory is read, on first use. `ask_password` is a function that prompts for a
+    password, given the names of the user and the server. `find_dev` is a function that returns the running cluster of
+    `mesosctl dev`, or None.
     """
 
     def __init__(
@@ -126,9 +127,9 @@ class ClusterConnection(ClusterApis):
             ) from None
 
         cluster = load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
-        # Fetch the cluster's passwords and certificates if this machine has none. Also fetch them while they are being
-        # rotated. An outdated copy normally reveals itself by a TLS error, but during a rotation the old certificates
-        # stay trusted although the password may have changed.
+        # Fetch the cluster's passwords and certificates if this machine has none. Also fetch them during a rotation.
+        # Outside a rotation, an outdated copy causes a TLS error, which triggers `_reconnect_with_new_secrets`. During
+        # a rotation there is no such error, because the old CA stays valid, but the password may already have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
             return self._refresh_secrets(cluster)
         return cluster
@@ -136,7 +137,7 @@ class ClusterConnection(ClusterApis):
     def _refresh_secrets(self, cluster: DeclaredCluster) -> DeclaredCluster:
         """Fetch the current passwords and certificates from a master over SSH, and return the reloaded cluster.
 
-        Each connection tries this only once, and later calls return the same cluster. Nothing is fetched if the cluster
+        Only the first call fetches anything, and later calls return the same cluster. Nothing is fetched if the cluster
         is not secured, or if the user has supplied the CA with `--ca-file`.
         """
         from mesosctl.inspection.catch_up import catch_up, separate_state_folder
@@ -161,8 +162,9 @@ class ClusterConnection(ClusterApis):
     def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
         """Return a new client for `url` if another operator has replaced the cluster's CA, or else None.
 
-        The base class calls this when a server's certificate is not trusted. The new client trusts the new CA. It also
-        uses the new password, unless the credentials came from `--user`.
+        The base class calls this method when a server's certificate is not trusted. `former` is the cluster with the
+        secrets that were used so far. The new client trusts the new CA. It also uses the new password, unless the
+        credentials came from `--user`.
         """
         from mesosctl.clients import endpoints
 
@@ -174,7 +176,8 @@ class ClusterConnection(ClusterApis):
         if self._user is None:
             self.login = endpoints.find_login(current)
 
-        # If `login` is one of the inventory's old credentials, replace it by its successor. Otherwise keep it.
+        # Map each of the cluster's old logins to the new login for the same account. A login that is not in this map
+        # has come from the user, and is kept.
         new_logins = dict(
             zip(endpoints.list_possible_logins(former, url), endpoints.list_possible_logins(current, url), strict=True)
         )
@@ -229,8 +232,7 @@ class ClusterConnection(ClusterApis):
     def format_command(self, words: str, group: str = "app") -> str:
         """Return the command line `mesosctl GROUP WORDS` to suggest in a message.
 
-        The line includes the options that select this cluster, so that it acts on the same cluster when the user pastes
-        it.
+        The line includes the options that select this cluster, so the user can paste it and reach the same cluster.
         """
         import shlex
 
@@ -253,7 +255,7 @@ class ClusterConnection(ClusterApis):
         return endpoint(self.cluster.host(name).address, int(port))
 
     def refuse_images_without_docker(self, apps: Iterable[Mapping[str, Any]]) -> None:
-        """Raise RefusedError if one of these apps needs Docker, but the selected `mesosctl dev` cluster has none."""
+        """Raise RefusedError if an app needs Docker, and the selected cluster is a `mesosctl dev` without Docker."""
         for app in apps:
             container = app.get("container")
             needs_docker = isinstance(container, dict) and container.get("docker")
@@ -337,7 +339,7 @@ class ClusterConnection(ClusterApis):
     def master_forwards_password(self) -> bool:
         """Return whether an agent would see our password in a request that the master forwards to the agent.
 
-        A master that verifies users itself (`has_logins`) does not pass the password on.
+        A master that has its own list of users (`has_logins`) checks the password itself, and does not pass it on.
         """
         return self._mesos_login is not None and not self.mesos.has_logins()
 
@@ -379,7 +381,10 @@ class ClusterConnection(ClusterApis):
         return Login(name, read_secret_reference(reference).reveal())
 
     def _find_dev_url(self) -> str | None:
-        """Return Marathon's address in the cluster of `mesosctl dev`, if that runs and there is no inventory."""
+        """Return Marathon's address in the cluster of `mesosctl dev`.
+
+        Returns None if there is an inventory, or if no such cluster is running.
+        """
         try:
             find_inventory(self._selection.inventory)
         except UsageError:

@@ -1,7 +1,7 @@
 """Looks up Marathon's deployments in progress, and checks whether they can safely be replaced or cancelled.
 
 While a deployment runs, it locks the apps and pods that it changes. Marathon accepts another change to those apps only
-with `force`. The commands in `operations/apps` use this module to plan such a change.
+with `force`. Commands such as `mesosctl app destroy` use this module to plan such a change.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ def list_in_progress(marathon: MarathonClient, ids: Collection[str]) -> list[Dep
 
 
 def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:
-    """Return the deployment that has this id, or that is changing the app or pod of this name, or None."""
+    """Return the deployment that `name` refers to, or None.
+
+    `name` is the id of a deployment, or the id of an app or pod that a deployment is changing.
+    """
     matches = (
         running for running in marathon.deployments() if name == running.id or absolute(name) in running.affected
     )
@@ -43,7 +46,7 @@ def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None
 
 
 def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDeployment, ...]:
-    """Return a description of each deployment with one of these ids that is still in progress."""
+    """Return a description of each deployment in progress whose id is in `ids`."""
     if not ids:
         return ()
     return tuple(
@@ -59,13 +62,13 @@ def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[Ru
 
 
 def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str], *, among: Collection[str]) -> bool:
-    """Return whether the apps and pods `ids` are locked, but only by deployments that try to get them started.
+    """Return whether the apps and pods `ids` are locked, and the only locks come from attempts to start them.
 
-    In that case `app destroy` overrides the lock without `--force`. `among` has the ids of everything that is being
-    destroyed, and includes `ids`.
+    An example is a new app that never comes up, so that its first deployment never ends. `app destroy` overrides such a
+    lock without `--force`. `among` has the ids of everything that is being destroyed, and includes `ids`.
 
-    The locking deployments must meet two conditions. They affect nothing outside `among`. And each app that they affect
-    either was created by them, or has no instances.
+    Each locking deployment must meet two conditions. First, the deployment affects nothing outside `among`. Second,
+    every affected app either was created by that deployment, or has no instances.
     """
     locking = list_in_progress(marathon, ids)
     if not locking or not all(set(deployment.affected) <= set(among) for deployment in locking):

@@ -42,10 +42,10 @@ class AppDetails:
 
     @property
     def may_run_twice(self) -> bool:
-        """Whether the app is labelled as a single instance, but may nevertheless run twice.
+        """Whether the app may run twice, although its label says that it must only ever have a single instance.
 
         Unless `unreachableStrategy` is "disabled", Marathon starts a replacement when the instance's host is
-        unreachable. The original instance may still be running then.
+        unreachable. The original instance may still be running on that host.
         """
         is_single = self.kind == "app" and specs.labels_of(self.definition).get(SINGLE_INSTANCE) == "true"
         return is_single and self.definition.get("unreachableStrategy") != "disabled"
@@ -62,8 +62,8 @@ class StoredVersion:
 def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool) -> AppDetails:
     """Return the definition, state and addresses of the app or pod `name`. Raises NotFound.
 
-    With `with_output`, the last output of a failing instance is included. That is optional because it may require a
-    connection to the instance's agent.
+    With `with_output`, the last output of a failing instance is included. The output is optional because reading it may
+    require a connection to the instance's agent.
     """
     marathon = connection.marathon
     workload = find_app_or_pod(connection, name)

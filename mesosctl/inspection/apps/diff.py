@@ -1,14 +1,14 @@
 """Computes what an update would change in an app or pod, as a list of fields or as a diff with secrets masked.
 
 Marathon fills in defaults and translates older forms (`docker.portMappings`, `uris` …), so it never returns an app as
-the user wrote it. To be comparable, the stored app and the update are both normalized by "the model"
-(`shared/marathon_model`). The model is the parser of mesosctl's own Marathon.
+the user wrote it. To make the stored app and the update comparable, this module normalizes both with "the model"
+(`shared/marathon_model`). The model is the parser of mesosctl's own implementation of Marathon.
 
-The cluster may instead run a "newer Marathon", which means the original Marathon in a version after 1.5. A newer
-Marathon has fields that the model does not know. Those fields are compared as they are written.
+A cluster may instead run the original Marathon. Its versions after 1.5, called a "newer Marathon" here, have fields
+that the model does not know. Those fields are compared literally, without normalization.
 
-If the argument `whole` is true, an update replaces the whole definition, so the fields that it omits get their
-defaults. Otherwise the omitted fields keep their values.
+If the argument `whole` is true, an update replaces the whole definition, so omitted fields get their defaults.
+Otherwise omitted fields keep their values.
 """
 
 from __future__ import annotations
@@ -51,16 +51,16 @@ _MODEL_STRUCTS = [
     if isinstance(member, type) and issubclass(member, msgspec.Struct)
 ]
 _KNOWN_FIELDS = frozenset(name for struct in _MODEL_STRUCTS for name in struct.__struct_fields__)
-"""The names of all fields of all structs in the model of apps, including the nested ones and the older forms."""
+"""The names of all fields that the model knows in an app, including nested fields and the older forms."""
 _FREE_FORM_FIELDS = ("env", "labels", "options", "secrets")
-"""The fields in which the user chooses the keys. An unknown key inside them is not a field of a newer Marathon."""
+"""The fields whose keys the user chooses freely. An unknown key in such a field is not a field of a newer Marathon."""
 _SECRET_NAME = re.compile(r"passw|passphrase|secret|token|credential|(?<![a-z])(pass|pwd|(api)?key)(?![a-z])", re.I)
 _URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
 
 
 @dataclass(frozen=True, slots=True)
 class FieldChange:
-    """A field that an update would change."""
+    """A field that an update would change, with its current value (`now`) and its new value (`wanted`)."""
 
     field: str
     now: Any
@@ -93,9 +93,11 @@ def make_masked_diff(id: str, before: Any, after: Any) -> list[str]:
 def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
     """Return a copy of a definition, or of a part of a definition, with anything that looks like a secret hidden.
 
-    This matters because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a secret.
-    A password in a URL is hidden too. A hidden value is marked "(changed)" if it differs from its counterpart in
-    `before`.
+    Secrets are hidden because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a
+    secret. A password in a URL is hidden too.
+
+    `before` is the same part of the old definition. A hidden value is marked "(changed)" if it differs from the old
+    value, so that the diff still shows the change.
     """
     if isinstance(value, dict):
         earlier = before if isinstance(before, dict) else {}
@@ -153,18 +155,19 @@ def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json,
         old = parse_app(current)
         new = _apply_update(old, requested, whole=whole)
     except ModelError:
-        # A newer Marathon may accept what the model rejects, so compare the definitions as they are written.
+        # A newer Marathon may accept what the model rejects, so compare the definitions literally.
         return current, {**kept, **requested}
     # If the update makes no real difference, use the same object for both sides, so that the diff is empty.
     if same_config(old, new) and old.instances == new.instances:
         new = old
     before, after = app_json(old), app_json(new)
 
-    # The model has dropped the fields that only a newer Marathon knows. Put them back as they are written.
+    # Normalizing has dropped the fields that only a newer Marathon knows. Put their literal values back.
     for name in dict.fromkeys((*current, *requested)):
         if name in _KNOWN_FIELDS:
-            # A known field may contain unknown fields. Put the written form back only if the normalized forms are equal
-            # but the unknown parts differ, because that change would otherwise be invisible.
+            # A known field normally keeps its normalized form. But it may contain unknown fields, and the update may
+            # change only those. That change would be invisible, so in that one case the literal values replace the
+            # normalized form.
             looks_unchanged = name in requested and before.get(name) == after.get(name)
             if not looks_unchanged:
                 continue
