@@ -1,8 +1,9 @@
-"""Formats the addresses of a Marathon app, the warnings about them, and the last output of a failed instance.
+"""Formats the addresses of a Marathon app, the warnings about those addresses, and the last output of a failed
+instance.
 
 The `mesosctl app` commands print these lines. Requests for an app's URL go to the ingress, which is the cluster's
-HAProxy. A URL is "served" if the ingress routes it to the app, and "unconfirmed" if the ingress has not reported on
-that URL.
+HAProxy. A URL is "served" if the ingress reports that it routes the URL to the app. A URL is "unconfirmed" if the
+ingress has reported nothing about it.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ def format_access_warnings(access: AppAccess) -> list[str]:
 def format_log_excerpt(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
     """Yield a heading and the quoted last lines for each of a task's log files.
 
-    If the output could not be read, the first item is a heading with the error, and no lines.
+    If the output could not be read, the first item has the error as its heading, and an empty list of lines.
     """
     if error := excerpt.error:
         yield ": ".join(filter(None, ("its output cannot be read", error.where, error.what))), []

@@ -66,8 +66,8 @@ class ProgressDisplay:
     def add_crash_output(self, id: str, excerpt: LogExcerpt) -> None:
         """Show the last output of an app's crashed instance.
 
-        If progress is shown as plain lines, print the output immediately. Otherwise keep it for the live table and for
-        `close`.
+        If progress is shown as plain lines, print the output immediately. Otherwise keep the output, so that the live
+        table and `close` can show it.
         """
         if isinstance(self._display, AppLines):
             show_excerpt(id, excerpt)
@@ -103,7 +103,8 @@ class AppLines:
             if not (failure and app.crash_loop):
                 self._print_if_changed(id, f"{id}: {app.summary}")
             if wait_reason := _describe_wait(snapshot, app):
-                # Ignore the numbers in the message, such as seconds, when checking whether it has changed.
+                # The message may contain a number of seconds that keeps growing. Compare the messages without their
+                # numbers.
                 self._print_if_changed(f"{id} waits", f"{id}: {wait_reason}", key=re.sub(r"\d+", "", wait_reason))
             if failure:
                 self._print_if_changed(f"{id} failed", f"{id}: {snapshot.describe_crashes(app)}", key=failure.task)
@@ -114,9 +115,9 @@ class AppLines:
     def _print_if_changed(self, topic: str, line: str, key: str = "") -> None:
         """Print the line, unless it is empty or the same as the last line that was printed for this topic.
 
-        A topic is any string that identifies a series of lines, such as "/web failed". If `key` is given, the line is
-        printed only when the key has changed. This keeps a line from being repeated just because a time or a count in
-        it is different.
+        A topic is any string that identifies a series of lines, such as "/web failed". If `key` is given, the keys are
+        compared instead of the lines. A caller uses that to avoid repeating a line whose only difference is a time or a
+        count.
         """
         if self._last_printed.get(topic, "") != (key or line):
             self._last_printed[topic] = key or line
@@ -133,8 +134,8 @@ def _describe_wait(snapshot: Snapshot, app: AppState) -> str:
     if obstacle := snapshot.describe_obstacle(app):
         return obstacle if app.status == "unhealthy" else f"an instance is waiting: {obstacle}"
     if app.waits_for == WaitsFor.OTHER_APPS:
-        # A deployment updates its apps in steps. An app that is ready has already been updated, so the remaining steps
-        # do not hold it up.
+        # A deployment updates its apps in steps, and is currently busy with other apps. If this app is ready, its own
+        # step is already done, and it is not waiting for anything.
         return "" if app.ready else app.progress
     if app.ready and (unserved := app.required_urls(UrlState.NOT_SERVED)):
         return f"{unserved[0].url or 'a port'} is not served: {unserved[0].message}"
@@ -192,13 +193,18 @@ class AppBoard:
 def _draw_bar(app: AppState) -> RenderableType:
     """Return a bar that shows an app's instances by state.
 
-    Healthy instances are green, as are running ones if the app has no health checks. Other running instances are cyan,
-    unhealthy ones red, staged ones yellow, and outdated ones grey. Missing instances are dots.
+    green   healthy, or running if the app has no health checks
+    cyan    running, but not yet known to be healthy
+    red     unhealthy
+    yellow  staged
+    grey    of an outdated version
+    dots    missing
     """
     from rich.text import Text
 
     instance_count = max(app.wanted, len(app.instances), 1)
-    good = app.healthy if app.checked else app.running  # `checked`: the app has health checks
+    # `app.checked` tells whether the app has health checks. `app.wanted` above is its desired number of instances.
+    good = app.healthy if app.checked else app.running
 
     text = Text()
     drawn_width = 0

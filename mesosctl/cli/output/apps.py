@@ -1,11 +1,12 @@
 """`AppsView`, the base class that prints the plan, progress and result of every command that changes Marathon apps.
 
 Such a command first makes a plan, and asks Marathon to check the planned change. Marathon's answer is `plan.verdict`,
-which has the reasons for refusing the change, the warnings, and the consequences. The command then carries out the
-plan, and sends events to the view, such as the progress of a deployment.
+which lists any reasons for refusing the change, any warnings, and the change's consequences. The command then carries
+out the plan, and sends events to the view. For example, while the command watches a deployment, it sends a `Snapshot`
+of the apps' current state after each poll.
 
-The view prints the plan and the events as text. For `--output json` or `yaml`, it also collects them in a dictionary,
-the "document".
+The view prints the plan and the events as text. For `--output json` or `yaml`, the view also collects them in a
+dictionary, the "document".
 """
 
 from __future__ import annotations
@@ -79,14 +80,14 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         if plan.verdict.refusals:
             return
 
-        # Even a quiet command shows the changes in a dry run, or if the user will be asked a question to confirm them.
+        # Even with --quiet, show the changes in a dry run, and whenever the user will be asked to confirm them.
         if dry_run or plan.question or not self.quiet:
             self.show_changes(plan, dry_run=dry_run)
         if plan.losses:
             _show_losses(plan.losses)
 
-        # `plan.accepted` has the codes of the errors that the user has overridden with `--accept`. They become
-        # warnings.
+        # `plan.accepted` has the codes of the errors that the user has overridden with `--accept`. These errors are
+        # printed as warnings.
         show_warnings(plan.verdict, plan.accepted)
         replacements = [_describe_replaced_deployment(running, dry_run=dry_run) for running in plan.replaced]
         for text in (*plan.warnings, *replacements):
@@ -161,8 +162,8 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         A quiet command prints only the warnings, and only if something is wrong with the app.
         """
-        # `doubts` are reasons why the app may not work. `has_loss_warning` is true if one of Marathon's warnings says
-        # that work has been lost, or that data will be lost.
+        # `report.doubts` are reasons why the app may not work. `has_loss_warning` is true if Marathon warns that the
+        # app has lost work or will lose data.
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
         is_fine = report.works and not report.access.has_loss_warning
 
@@ -188,8 +189,8 @@ def will(dry_run: bool) -> str:
 
 def _show_losses(losses: DestructionLosses) -> None:
     """Print the tasks and persistent volumes that are lost when apps are destroyed."""
-    # `holdings` lists the tasks and volumes on each agent. It is None if the user has no inventory file, because
-    # mesosctl then cannot find the agents.
+    # `holdings` lists the apps' tasks and volumes on each agent. Without an inventory file, mesosctl cannot find the
+    # agents, and `holdings` is None.
     if losses.holdings is None:
         for id in losses.with_volumes:
             echo(

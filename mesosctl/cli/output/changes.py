@@ -46,7 +46,7 @@ class ChangeOnHosts:
 def format_changes(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator[str]:
     """Yield the lines that list a report's changes under a heading for each stage.
 
-    `titles` maps the name of each stage to its title, and is in the order in which the stages run.
+    `titles` maps the name of each stage to its title. The keys are in the order in which the stages run.
     """
     for stage, changes in _sort_stages(group_changes(report, diffs=diffs), titles).items():
         yield ""
@@ -90,8 +90,8 @@ def _sort_stages(
 ) -> dict[str, list[ChangeOnHosts]]:
     """Return `by_stage` with its stages sorted into the order of `titles`.
 
-    A stage that is missing from `titles` keeps its position, and the others are sorted around it. Such a stage was not
-    planned, but was added while the command ran, for example to join a new ZooKeeper server.
+    A stage is missing from `titles` if it was not planned, but added while the command ran. An example is the stage
+    that joins a new ZooKeeper server. Such a stage keeps its position, and the other stages are sorted around it.
     """
     titled_stages = (stage for stage in titles if stage in by_stage)
     # For example, if `titles` has the order a, b, then the stages b, x, a become a, x, b.
@@ -102,8 +102,9 @@ def _sort_stages(
 def _summarize_stage(changes: Sequence[ChangeOnHosts], host_count: int) -> Iterator[str]:
     """Yield the rows that summarize one stage. `host_count` is the number of hosts that the command works on.
 
-    The first row counts the additions other than packages, and the second lists the new packages. Each other change has
-    its own row. Shell commands often have no `message` that describes their effect, and these share the last row.
+    The first row counts the additions other than packages, and the second row lists the new packages. Then each other
+    change gets its own row, if it has a `message` that describes its effect. The changes without a message, which are
+    usually shell commands, share the last row.
     """
     if additions := [change for change in changes if get_added_kind(change.result) not in ("", "package")]:
         counts = Counter(get_added_kind(change.result) for change in additions)
@@ -132,7 +133,7 @@ def _format_count(kind: str, count: int) -> str:
 def group_changes(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
     """Return the changes of each stage in the order in which they were made, each with the hosts that share it.
 
-    Without `diffs`, changes that differ only in their diffs count as the same.
+    If `diffs` is false, changes that differ only in their diffs count as the same change.
     """
     changes_by_stage: dict[str, dict[Result, ChangeOnHosts]] = {}
     for host_name, host_report in report.hosts.items():

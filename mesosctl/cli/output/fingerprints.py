@@ -65,12 +65,12 @@ def _build_row(decision: KeyDecision) -> tuple[str, ...]:
 
 
 def _format_warnings(plan: TrustPlan) -> Iterator[str]:
-    """Yield the warnings about suspicious keys.
+    """Yield the warnings about suspicious keys. There are three kinds:
 
-    A key is `UNEXPECTED` if it does not have the fingerprint given with --expect. Each such key gets its own warning.
-
-    A key that differs from the stored key is `REPLACED` if the operator has allowed mesosctl to store the new key, and
-    `CHANGED` otherwise. All replaced keys share one warning, and all changed keys share another.
+    - `UNEXPECTED`: the key does not have the fingerprint that was given with --expect. Each key gets its own warning.
+    - `REPLACED`: the key differs from the stored key, and the operator has allowed mesosctl to store the new key. All
+      such keys share one warning.
+    - `CHANGED`: the key differs from the stored key, and will not be trusted. All such keys share one warning.
     """
     for server in plan.servers_with(KeyVerdict.UNEXPECTED):
         yield (

@@ -53,7 +53,7 @@ class HostRow:
 
     cells: dict[str, Cell] = field(default_factory=dict)
     step: str = ""
-    """The file, package or service that the host is working on. It is "" unless that work may take long."""
+    """The file, package or service that the host is working on. Only steps that may take long are shown here."""
     step_begun: float = 0.0
     failure: HostFailure | None = None
 
@@ -72,7 +72,7 @@ class Board:
         self.rows = {host: HostRow() for host in hosts}
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
-        """Add a column if the stage was not in the initial list. It follows the stages that have already begun."""
+        """If the stage was not in the initial list, insert its column after the stages that have already begun."""
         if stage not in self.stages:
             begun_stages = [name for name in self.stages if any(name in row.cells for row in self.rows.values())]
             position = len(begun_stages)
@@ -103,9 +103,9 @@ class Board:
 
 @contextmanager
 def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
-    """Draw the board on a terminal during the `with` block, and erase it afterwards.
+    """Draw the board on a terminal during the `with` block, and erase the table afterwards.
 
-    The table is also erased while the user is being asked a question. `keyboard.pausing` arranges that.
+    The table is also hidden while the user is being asked for a password.
     """
     console = Console(file=stream)
     view = LiveView(board, console)
@@ -202,8 +202,8 @@ class LiveView:
     def _draw_stage_counts(self, rows: dict[str, HostRow]) -> RenderableType:
         """Return the display for a large cluster.
 
-        It has a row for each stage, which counts the hosts that are waiting, at work, done, changed and failed. The
-        slowest hosts are listed below.
+        The display has a row for each stage. The row counts the hosts that are waiting, at work, done, changed and
+        failed. The slowest hosts are listed below the rows.
         """
         table = _make_table()
         table.add_column("stage", no_wrap=True)
@@ -250,7 +250,7 @@ def _make_table() -> Table:
 
 
 def _draw_activity(row: HostRow) -> Text:
-    """Return the last column of a host's row: its failure, or else its current step and how long that has taken."""
+    """Return the last column of a host's row: the host's failure, or else its current step and the step's duration."""
     if row.failure:
         return Text(f"{row.failure.cause}: {row.failure.message}".partition("\n")[0], style="red")
     if row.step:

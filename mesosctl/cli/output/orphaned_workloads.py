@@ -25,7 +25,7 @@ def format_losses(losses: Losses) -> Iterator[str]:
     for line in (*format_task_counts(losses.tasks, "will end"), *losses.describe_volumes()):
         yield click.style(line, fg="red")
     yield from format_ownerless_volumes(losses.ownerless)
-    # `unasked` has the hosts whose agents did not respond when they were asked for their tasks.
+    # Despite its name, `unasked` has the hosts whose agents were asked for their tasks, but did not respond.
     if losses.unasked:
         silent_hosts = host_list(losses.unasked, width=60)
         yield f"{silent_hosts} is not responding: any newer tasks there will be killed once it is back"
@@ -43,7 +43,10 @@ def format_task_counts(tasks: Iterable[Task], verb_phrase: str) -> Iterator[str]
 
 
 def format_ownerless_volumes(volumes: Iterable[Volume]) -> Iterator[str]:
-    """Yield a message for each volume of an earlier Marathon installation. It stays on its host, and no app uses it."""
+    """Yield a message for each volume that belongs to an earlier Marathon installation.
+
+    Such a volume is not released. It stays on its host, but no app uses it.
+    """
     for volume in volumes:
         yield f"the volume of {volume.app} on {volume.host} will stay, but no app will use it\n    {volume.path}"
 

@@ -38,9 +38,9 @@ MIN_FILES_TO_COUNT = 3
 def collect_stage_titles(stages: Iterable[Stage]) -> dict[str, str]:
     """Map the name of each stage to its title, in the order in which the stages run.
 
-    Besides `stages`, the result has three stages that any command may add. `record.STAGE` updates the list of the
-    cluster's hosts that is stored on the servers. For hosts without internet access, `PARTS` uploads the installation
-    files, and `IMAGES` loads the Docker images.
+    Besides `stages`, the result has three stages that any command may add. `record.STAGE` updates the list of hosts
+    that the cluster stores about itself. The other two are for hosts without internet access: `PARTS` uploads the
+    installation files, and `IMAGES` loads the Docker images.
     """
     return {stage.name: stage.title for stage in (record.STAGE, PARTS, *stages, IMAGES)}
 
@@ -104,9 +104,7 @@ class StageLog:
             self._print(line)
 
     def _end_step(self, host: str) -> None:
-        """Record that a host has finished its step. Cancel the step's timer unless another host is still working on
-        it.
-        """
+        """Record that a host has finished its step. Cancel the step's timer if no other host is still in that step."""
         step = self._step_by_host.pop(host, None)
         if step and step not in self._step_by_host.values():
             self._timers.pop(step).cancel()
@@ -134,14 +132,15 @@ def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[
     `changes` maps each change to the hosts that have made it. `format_hosts` turns a set of hosts into a phrase such as
     `on h1`.
     """
-    # New files are grouped under the key (directory, hosts). Every other change is alone under the key (result, hosts).
+    # New files are grouped by their directory and their hosts. Every other change gets a group of its own, because its
+    # key contains the result itself instead of a directory.
     groups: dict[tuple[str | Result, frozenset[str]], list[Result]] = {}
     for result, hosts in changes.items():
         is_new_file = get_added_kind(result) == "file" and result.status is Status.CHANGED
         directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
         groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
 
-    # `common_directory` is printed only for a group with several results. In such a group it is always a directory.
+    # Only a group of new files can have several results, so `common_directory` is a directory whenever it is printed.
     for (common_directory, _), results in groups.items():
         on_hosts = format_hosts(changes[results[0]])
         if len(results) >= MIN_FILES_TO_COUNT:
@@ -198,8 +197,8 @@ def _colour_status(status: Status) -> str:
 def log_line(line: str) -> None:
     """Print a line from any thread.
 
-    Colours must be removed if NO_COLOR is set. The main thread leaves that to its click context. Other threads have no
-    such context, so this function checks the variable itself.
+    Colours must be removed if NO_COLOR is set. In the main thread, click's context takes care of that. Other threads
+    have no click context, so this function checks the variable itself.
     """
     # A closed pipe, as with `| head`, must not abort a run that is changing hosts.
     with suppress(BrokenPipeError):

@@ -40,7 +40,7 @@ class _SecretView(MarathonView[P, Never, R]):
         self._name = name
 
     def _show_restart_commands(self, secret: SecretStatus) -> None:
-        """Print a restart command for each app in `secret.outdated`. Their tasks still run with an older value."""
+        """Print a restart command for each app whose tasks still run with an older value (`secret.outdated`)."""
         if secret.outdated:
             echo("Running tasks will keep the old value until you restart them:")
         for id in secret.outdated:

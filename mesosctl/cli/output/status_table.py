@@ -1,7 +1,7 @@
 """Prints the text output of `mesosctl status`.
 
 The output has three parts: a table of each host's services, the problems that were found on hosts, and a summary of the
-whole cluster. The summary has a line for each component, such as ZooKeeper or the Mesos masters. It calls the cluster
+whole cluster. The summary has a line for each component, such as ZooKeeper or the Mesos masters. A cluster is called
 "green" if everything is healthy.
 """
 
@@ -103,8 +103,8 @@ def _format_restarts(service: ServiceState) -> str:
 
 def _format_mode(host: HostStatus, service: str) -> str:
     """Return the last columns of a service's row: its mode, such as `leader`, and ZooKeeper's number of clients."""
-    # `host.standings` has the reports that the host's services give about themselves, by role, such as "master". A
-    # report's `state` is a word such as "leader".
+    # Each service reports its own state, with a word such as "leader". `host.standings` has these reports, keyed by
+    # role, such as "master". So look up the role of this service in `COMPONENTS` first.
     reports = (host.standings.get(component.role) for component in COMPONENTS if component.service == service)
     report = next(reports, None)
     if not report:
@@ -145,7 +145,7 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
         host.host for host in status.hosts if host.failure and host.failure.cause not in CAUSES_SHOWN_AS_DOWN
     }
     for component in COMPONENTS:
-        # `component.probe` defines how `status` queries the component, and under which key and title it appears.
+        # `component.probe` has the key under which the component's health is stored, and the title of its line.
         if health := status.healths.get(component.probe.summary_key):
             description = health.describe(failed_hosts)
             component_hosts = {host.name for host in cluster.with_role(component.role)}
@@ -155,9 +155,10 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_format_health(description, failed_hosts)}"
 
-    # These problems concern the whole cluster. `disasters` say that ZooKeeper has lost its data or its quorum.
-    # `unlisted` are about masters and agents that the inventory does not list. An app is "held" while a restore keeps
-    # it stopped, and a job while its previous run is stuck on an unreachable host.
+    # Three kinds of problems concern the whole cluster. `disasters` say that ZooKeeper has lost its data or its quorum.
+    # `unlisted` reports masters and agents that the inventory does not list. The third kind are "held" apps and jobs.
+    # An app is held while a restore keeps it stopped. A job is held while its previous run is stuck on an unreachable
+    # host.
     for problem in (*status.disasters, *status.unlisted, *work_causes.find_held_apps_and_jobs(status)):
         first_line, *more_lines = problem.text.split("\n")
         yield f"{click.style(problem.title, fg='red', bold=True)}: {first_line}"
@@ -197,8 +198,8 @@ def _format_out_of_date(status: ClusterStatus) -> Iterator[str]:
 def _format_tunnel_commands(cluster: Cluster, pages: Sequence[WebUiTunnel]) -> Iterator[str]:
     """Yield `mesosctl ssh` commands that open tunnels to the web UIs.
 
-    `pages` are the web UIs that this machine cannot reach directly. `page.via` is the host at the far end of the page's
-    tunnel. Pages with the same host share a command.
+    `pages` are the web UIs that this machine cannot reach directly. `page.via` is the host at the far end of the
+    tunnel. Web UIs that are reached through the same host share a command.
     """
     is_default_inventory = (
         Path(os.environ.get(find.INVENTORY_VARIABLE) or find.DEFAULT_FILE_NAME).resolve() == cluster.path.resolve()
@@ -224,7 +225,8 @@ def format_login_hints(cluster: Cluster) -> Iterator[str]:
 
 def _format_health(description: Description, failed_hosts: frozenset[str]) -> str:
     """Return the text of a component's line in the summary. `failed_hosts` are the hosts that could not be queried."""
-    # `description.missing` has the hosts that should run the component, but were not seen to take part in it.
+    # `description.missing` has the hosts that should run the component, but were not seen to take part. An example is a
+    # ZooKeeper server that is outside the quorum.
     unresponsive = [name for name in description.missing if name in failed_hosts]
     not_participating = [name for name in description.missing if name not in failed_hosts]
 
