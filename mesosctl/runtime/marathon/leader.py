@@ -33,7 +33,7 @@ class LostLeadershipError(Exception):
 class MarathonLeadership:
     """This Marathon's part in the election, and what it knows about the leader.
 
-    Create it while an event loop is running. If the attribute `election` is not None, the caller must also run
+    Create this object while an event loop is running. If the attribute `election` is not None, the caller must also run
     `election.run()`.
     """
 
@@ -54,7 +54,9 @@ class MarathonLeadership:
             self.election = Election(election_url, _make_candidate_info(own), session_timeout)
         self._abdicated = asyncio.Event()
         self.follow: Callable[[], None] = lambda: None
-        """A callback that is called whenever the leader may have changed, as long as this Marathon is not elected."""
+        """A callback that `wait_until_elected` calls whenever the leader may have changed. By default it does
+        nothing.
+        """
 
     @property
     def elected(self) -> bool:
@@ -130,7 +132,10 @@ class MarathonLeadership:
 
 
 def _make_candidate_info(own_address: HostPort) -> MasterInfo:
-    """Return the data that a candidate stores in ZooKeeper. It has the same form as a Mesos master's."""
+    """Return the data that a candidate stores in ZooKeeper.
+
+    The election code is shared with the Mesos masters, so a Marathon describes itself with a `MasterInfo` too.
+    """
     return MasterInfo(
         id=str(uuid.uuid4()),
         ip=ip_number(own_address.host),

@@ -28,13 +28,11 @@ log = logging.getLogger(__name__)
 async def forward_master_events(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
     """Handle the master's events one by one, forever.
 
-    Most events are passed to `marathon`, the core. Two kinds of framework messages are handled specially, and each has
-    a reserved executor id as its sender:
+    Most events are passed to `marathon`, the core. Framework messages normally come from executors, and are published
+    on Marathon's event bus. But agents and masters also send framework messages, marked with a reserved executor id:
 
-    - An agent asks which Docker images it must keep (`needed_images`).
-    - The master reports an agent's current host name, zone and attributes (`agent_news`).
-
-    All other framework messages are published on Marathon's event bus.
+    - With `needed_images.EXECUTOR_ID`, an agent asks which Docker images it must keep.
+    - With `agent_news.EXECUTOR_ID`, the master reports an agent's current host name, zone and attributes.
 
     Raises AbortedError if the master has removed this framework, and RefusedError if the master refuses the
     subscription.
@@ -72,7 +70,9 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
                     message=b64encode(data).decode(),
                 )
             case Event.Rescind() | Event.InverseOffers() | Event.RescindInverseOffer() | Event.UpdateOperationStatus():
-                pass  # Marathon holds no offers: it uses or declines each one as soon as it arrives
+                # These events need no action. A rescinded offer, for example, was already used or declined when it
+                # arrived.
+                pass
             case Event.Failure(agent_id=agent_id, executor_id=executor_id):
                 log.warning("Failure of agent %s, executor %s", agent_id, executor_id)
             case Event.Error(message=message):
@@ -89,7 +89,8 @@ def _find_master_region(event: Event.Subscribed) -> str | None:
 async def _handle_subscribed(event: Event.Subscribed, scheduler: Scheduler, context: Context) -> None:
     """Store a new framework id, remember the master's address, and publish the registration as an event.
 
-    This waits for the id to be stored, so that no task is launched under an id that a restart would forget.
+    The function waits until the id is stored. Otherwise tasks could be launched under an id that Marathon forgets in a
+    restart.
     """
     # The writer changes Marathon's store. `writer.archive` is an in-memory copy of the stored data.
     writer = context.writer

@@ -40,8 +40,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     task_user: str | None = None
     """The default Unix user of tasks.
 
-    Marathon sets this user in each task. A new value in the FrameworkInfo would have no effect, because the master
-    keeps the user from the framework's first registration.
+    Marathon writes this user into each task, instead of relying on the default user in its FrameworkInfo. That default
+    cannot be changed, because the master keeps the value from the framework's first registration.
     """
     group_users: bool = False
     """Whether the apps of each top-level group run as a Unix user of their own."""
@@ -175,8 +175,8 @@ def make_framework_info(flags: MarathonFlags, own_address: str, framework_id: st
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own_address}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),
-        # These labels subscribe to two kinds of messages. Agents ask which Docker images are still needed, and the
-        # master reports each agent's host name, zone and attributes.
+        # With these labels, Marathon asks to receive two kinds of framework messages. In one, an agent asks which
+        # Docker images are still needed. In the other, the master reports an agent's host name, zone and attributes.
         labels=Labels((needed_images.LABEL, agent_news.LABEL)),
     )
 

@@ -38,7 +38,7 @@ class Prober:
     """Runs probes concurrently. Enter it with `async with` before starting a probe."""
 
     def __init__(self, at_once: int = 256) -> None:
-        """Allow `at_once` probes at a time. The limit matters for a new leader, which has to probe all tasks."""
+        """Allow `at_once` probes at a time. Without a limit, a new leading Marathon would probe all tasks at once."""
         self._queue: FairShare[tuple[Probe, ProbeCallback]] = FairShare(at_once)
         """The waiting probes. `take()` returns the next probe only while fewer than `at_once` probes are running."""
 
@@ -111,7 +111,6 @@ class Prober:
 
 
 def _describe_probe_error(probe: Probe, error: Exception) -> str:
-    # This is the usual failure, for which the libraries' own messages are very long.
     # A refused connection is the usual failure, and aiohttp's own message for it is very long.
     if getattr(error, "errno", None) == errno.ECONNREFUSED:
         return f"Connection refused by {HostPort(probe.host, probe.port)}"

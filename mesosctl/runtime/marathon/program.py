@@ -66,7 +66,10 @@ FAILED = 107
 UNKNOWN_FLAG = 112
 
 _FRAMEWORK_REMOVED_TEXT = "removed"
-"""A word in the master's error message if the framework was torn down, or was disconnected for too long."""
+"""The master's error message contains this word if the master has removed Marathon's framework.
+
+That happens if somebody tears the framework down, or if Marathon stays disconnected for too long.
+"""
 
 
 async def run(flags: MarathonFlags) -> None:
@@ -130,6 +133,8 @@ async def _lead_when_elected(context: Context) -> None:
         read_secret_keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
         secrets = SecretStore(writer.archive.secrets, read_secret_keys, apache_mesos=flags.apache_mesos)
         marathon = Marathon(make_core_options(flags), LoopClock(), effects, secrets=secrets)
+        # Register the callback that receives the result of each health check. It could not be passed to `Effects`
+        # earlier, because the core did not exist yet.
         effects.probed = marathon.handle_probe_result
         marathon.start(writer.archive.snapshot())
 
@@ -159,9 +164,9 @@ async def _lead_when_elected(context: Context) -> None:
 
 
 async def _forget_framework(writer: Writer) -> None:
-    """Delete the stored framework id, so that the next Marathon registers as a new framework.
+    """Delete the stored framework id, so that the next leader registers as a new framework.
 
-    The master has removed the old framework, and its tasks have ended with it.
+    This is called after the master has removed the old framework and killed its tasks.
     """
     writer.write(writer.archive.set_framework_id(None), then=lambda: None)
     # `writer.run()` was cancelled when the master's error arrived. Run it again until this write is stored.
@@ -220,7 +225,8 @@ def _load_tls(flags: MarathonFlags) -> Tls | None:
 
 def _create_proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:
     """Return the proxy that forwards requests to the leader."""
-    # The proxy needs TLS settings if HTTP is disabled, or if the HTTP port also accepts TLS (`plain_too`).
+    # Requests to the leader use TLS in two cases: if HTTP is disabled, or if one port serves both TLS and plain HTTP.
+    # The setting for the second case is `plain_too`.
     client_settings = tls.client if tls and (tls.plain_too or not flags.http) else None
     return Proxy(
         leadership,
@@ -234,7 +240,7 @@ def _create_proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls
 async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) -> web.AppRunner:
     """Open the HTTP and HTTPS ports that the flags ask for, and return the runner.
 
-    The HTTP port also accepts TLS if the settings allow both on one port. Raises OSError if a port is not available.
+    With `tls.plain_too`, the HTTP port serves both TLS and plain HTTP. Raises OSError if a port is not available.
     """
     connections = Connections(
         ConnectionLimits.from_flags(flags), needs_login=bool(flags.logins or flags.http_credentials)

@@ -22,8 +22,8 @@ from mesosctl.shared import client_tls
 def load_marathon_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | None:
     """Return Marathon's TLS settings, or None if it speaks only plain HTTP. Raises OSError or ValueError.
 
-    Without a keystore, the certificate from the environment is used only if HTTP is disabled, or if the environment
-    allows TLS and plain HTTP on the same port.
+    A keystore is always used. The certificate from the environment is used only if there is no keystore, and only in
+    two cases: if HTTP is disabled, or if the environment allows TLS and plain HTTP on the same port.
     """
     environment_client = tls.load_client_tls(environment)
     # `downgrades` is LIBPROCESS_SSL_SUPPORT_DOWNGRADE. If it is set, one port accepts both TLS and plain HTTP.

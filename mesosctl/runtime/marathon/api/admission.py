@@ -131,7 +131,8 @@ class TreeAdmission:
             _, planned, checks = await self._prepare_change(edits)
             for check in checks:
                 check()
-            # Call this only for its error. With `force=True`, it raises only if too many deployments are running.
+            # `find_overridden` is called only because it raises an error if too many deployments are running.
+            # `force=True` keeps it from also raising an error about locked apps.
             self._context.marathon.find_overridden(planned.deployment, force=True)
             return planned.deployment
 
@@ -140,7 +141,8 @@ class TreeAdmission:
         permitted_edits = [
             edit for edit in edits if self._run_check(partial(self._require_own, [edit]), review, edit.id)
         ]
-        # A refusal can be attributed to an id only if there is a single edit.
+        # Some refusals do not say which definition caused them. If there is only one edit, they are attributed to that
+        # edit's id.
         only_id = edits[0].id if len(edits) == 1 else ""
 
         async with self._lock_changes():
@@ -262,10 +264,11 @@ class TreeAdmission:
         return TreeDraft(root, self._context.setup, self._context.archive, self._context.flags.max_apps)
 
     def _complete_tree(self, old: Group, drafted: Group) -> Group:
-        """Check a drafted tree, assign its service ports, mark the apps that must not run as root, and return it.
+        """Check a drafted tree, assign its service ports, mark the apps that must not run as root, and return the
+        result.
 
-        Everything that differs from the old tree must belong to the caller. The limits on the size of the tree are
-        checked early, so that a huge tree cannot make the later checks slow.
+        Every definition that differs from the old tree must belong to the caller. The limits on the size of the tree
+        are checked early, so that a huge tree cannot make the later checks slow.
         """
         require_own_changes(self._request, old, drafted)
         _raise_if_violated(tree_excess(old, drafted, self._context.setup.limits))
@@ -290,7 +293,8 @@ class TreeAdmission:
             is_new_or_changed = before is None or not same_config(before, after)
             if not is_new_or_changed:
                 continue
-            # Do not reveal whether another group's secret exists. The rights checks refuse such a definition anyway.
+            # If the definition uses another group's secrets, skip it here, because the error would reveal whether those
+            # secrets exist. The rights checks refuse such a definition anyway.
             uses_foreign_secrets = login and find_foreign_secrets(login, secret_sources(after))
             if not uses_foreign_secrets:
                 specs_to_launch.append(after)
@@ -321,8 +325,9 @@ class TreeAdmission:
         """Raise ValidationError if the change claims a host name, port or DNS name that is already taken.
 
         Host names and ports are served by the ingress, the cluster's own load balancer. DNS names are served by the
-        cluster's own DNS service. A cluster may lack either service, and use another system with other rules. In that
-        case, an admin's change is not checked for the names of the missing service.
+        cluster's own DNS service. A cluster may instead use other software for either job, with other rules about
+        conflicts. So an admin's change is checked only against the services that the cluster really runs. Other users'
+        changes are always checked against both.
         """
         login, marathon = get_non_admin_login(self._request), self._context.marathon
         is_own = login.covers if login else lambda _: True  # whether the caller may change an id
@@ -347,7 +352,8 @@ class TreeAdmission:
     def _is_unlocked(self, deployment: Deployment, review: ChangeReview, blamed_id: str) -> bool:
         """Return whether the deployment could start now, despite the running deployments.
 
-        If it could, record in `review` which deployments it would override. Otherwise record the refusal.
+        If the result is True, `review` gets the running deployments that would be overridden. Otherwise `review` gets
+        the refusal.
         """
         try:
             review.overridden += self._context.marathon.find_overridden(deployment, force=self._force)
@@ -378,7 +384,7 @@ class TreeAdmission:
 
     @asynccontextmanager
     async def _lock_changes(self) -> AsyncIterator[None]:
-        """Hold the lock that lets only one change be computed at a time.
+        """Hold the lock `context.changes`, which lets only one change be computed at a time.
 
         `context.updates` counts the changes that hold the lock or wait for it. Marathon's metrics report that number.
         """
@@ -393,9 +399,9 @@ class TreeAdmission:
 async def _prepare_in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
     """Call `prepare` in another thread, and return its result.
 
-    This deliberately blocks the event loop for up to `TURN_SECONDS` (a few milliseconds), and most changes are ready by
-    then. If the loop kept running, it would compete with the thread for the GIL. The loop would also resume this
-    request only after all its other work.
+    This function first blocks the event loop on purpose, for up to `TURN_SECONDS` (a few milliseconds). Most changes
+    are ready by then. Awaiting them would be slower for two reasons. The running loop would compete with the thread for
+    the GIL, and would resume this request only after all its other work.
     """
     future = _PLANNING_THREAD.submit(prepare)
     futures.wait([future], TURN_SECONDS)

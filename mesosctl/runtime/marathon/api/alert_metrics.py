@@ -89,10 +89,10 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 
 
 def find_url_conditions(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
-    """Yield a condition if a required URL of an app is not served, or if it cannot be confirmed as served.
+    """Yield a condition if a required URL of an app is not served, or if nobody can tell whether the URL is served.
 
-    An app's labels ask for these URLs, and the ingress (the cluster's load balancer) serves them. An app without ready
-    instances is not reported as `not.served`, because other alerts cover that case.
+    An app's labels ask for these URLs, and the ingress (the cluster's load balancer) serves them. `find_unserved_url`
+    ignores an app without ready instances, because other alerts cover that case.
     """
     if url := find_unserved_url(urls):
         yield AlertCondition("not.served", describe_unserved(url))
@@ -117,7 +117,8 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
     if job.schedule and state.missed:
         last_missed = state.missed[0]  # The newest comes first.
         launch_times = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
-        # A run that was launched after the missed time clears the alert, `MIN_REPORTED_SECONDS` after that launch.
+        # A later run clears the alert. It does so only once it is `MIN_REPORTED_SECONDS` old, so that Prometheus has
+        # time to see the alert.
         if not any(last_missed.planned_at < launched_at <= now - MIN_REPORTED_SECONDS for launched_at in launch_times):
             yield AlertCondition("job.missing", last_missed.reason)
 

@@ -91,7 +91,7 @@ class AppTasks:
         )
 
     def _select_apps(self, id: str) -> Apps:
-        """Return the app with this id, or for `/group/*` all apps of the group. Raise a 404 error if it is unknown."""
+        """Return the app with this id, or for `/group/*` all apps of the group. Raise a 404 error for an unknown id."""
         marathon = self._context.marathon
         if not id.endswith("/*"):
             if id not in marathon.apps:

@@ -6,8 +6,9 @@ as an `Edit`, which `TreeAdmission` checks and carries out.
 In a GET request, an id that ends with `/*` means all apps of that group and of the groups below it. The query parameter
 `embed` chooses optional parts of an app's JSON, such as its tasks. `context.archive` has the stored versions of apps.
 
-Large responses are encoded in pieces, so that other requests are served meanwhile. With `make_shared_response`,
-concurrent requests for the same URL also share one response, which is built by calling the local function `view`.
+Large responses are encoded in pieces, so that other requests are served meanwhile. `make_shared_response` also lets
+concurrent requests for the same URL share one response. Its last argument is a function that builds the response's
+content.
 """
 
 from __future__ import annotations
@@ -66,9 +67,9 @@ class Apps:
         }
         app_handlers = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
 
-        # Each pattern matches the rest of the path, and its groups become the handler's arguments. A path can be
-        # ambiguous: /shop/tasks may be an app, or the tasks of the app /shop. In that case `exists` is used to choose
-        # the id of an app that exists.
+        # Each pattern matches the rest of the path, and the pattern's groups become the handler's arguments. A path can
+        # be ambiguous: /shop/tasks may mean the app /shop/tasks, or the tasks of the app /shop. The router then calls
+        # `exists` to find out which of the two apps exists.
         return make_routes_below(
             PATH,
             [
