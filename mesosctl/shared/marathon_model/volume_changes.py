@@ -47,8 +47,8 @@ def shown_names(spec: RunSpec) -> dict[str, str]:
 def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[Violation]:
     """Yield the reasons why a resident app or pod cannot change from `old` to `new`.
 
-    Only the volumes and sizes in `existing` are protected. If no instance has received a newly defined volume or a
-    larger size yet, the change may take it back.
+    Only the volumes and sizes in `existing` are protected. So a change may drop a volume that no instance has received
+    yet, and may undo an enlargement that has not reached any instance.
     """
     if type(old) is not type(new):
         yield Violation("/", f"{new.id}, which is resident, cannot change between app and pod")
@@ -96,10 +96,11 @@ def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
     """Return the definition to roll back to: `earlier`, plus the volumes that `present` has enlarged or added.
 
-    The result has a label with the sizes that these volumes had in `earlier`. That label lets the user apply the old
-    definition file again (see `kept_label`).
+    `present` is the current definition. The user's file with the earlier definition no longer matches the result, and
+    would be refused for shrinking or dropping a volume. To keep that file usable, the result gets a label with the
+    sizes that the kept volumes had in `earlier` (see `kept_label.py`).
 
-    An added volume is kept but not mounted, because its mount may be what broke the present version. If `earlier` has
+    An added volume is kept but not mounted, because its mount may be what broke the current version. If `earlier` has
     no persistent volumes at all, it is returned unchanged.
     """
     earlier_sizes = defined_sizes(earlier)

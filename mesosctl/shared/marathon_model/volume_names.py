@@ -82,7 +82,8 @@ def _match_by_name_or_path(old_paths: dict[str, str], new_paths: dict[str, str])
     Both arguments are results of `volume_paths`. Each stored volume is matched at most once.
     """
     stored_name_at = {path: name for name, path in old_paths.items()}
-    # Each list has candidate pairs of (new name, stored name).
+    # Each list has candidate pairs of (new name, stored name). A name is "chosen" if the user wrote it, and so it
+    # differs from the name that would be derived from the path.
     by_name = [(name, name) for name in new_paths if name in old_paths]
     by_chosen_name = [(name, name) for name, _ in by_name if name != volume_name_for(new_paths[name])]
     by_path = [(name, stored_name_at[path]) for name, path in new_paths.items() if path in stored_name_at]

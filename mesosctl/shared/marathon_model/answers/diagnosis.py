@@ -81,7 +81,9 @@ class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     next_start_seconds: int | None = None
     """The time until the next start, or None if no instance is waiting for its backoff delay."""
     exit_status: int | None = None
-    """The exit status of the last crash. The fields from here to `ending` all describe that crash."""
+    """The exit status of the last crash. The following fields, up to and including `ending`, also describe that
+    crash.
+    """
     error: str = ""
     """The agent's message."""
     at: str = ""
@@ -130,9 +132,7 @@ class WaitingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     agents: int = 0
     """The number of agents whose last offer was declined."""
     hosts: tuple[str, ...] = ()
-    """The agents that the instances must wait for, because their volumes or their unreachable tasks are on those
-    agents.
-    """
+    """The agents that the instances are tied to, because their volumes or their unreachable tasks are there."""
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
 
@@ -188,8 +188,8 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     start_seconds: float = 0.0
     """How long an instance may take to start.
 
-    If the symptom is a failing health check, this is at least the check's delay and its grace period. A grace period
-    with the default value is not included.
+    For a failing health check, this is at least the longer of the check's delay and its grace period. The default grace
+    period of five minutes is ignored here, because a value that the user has not chosen says nothing about the app.
     """
     interval_seconds: float = 0.0
     """The time between two checks. After an instance has started, it can take this long until a check notices."""
@@ -251,7 +251,7 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def hosts(self) -> tuple[str, ...]:
-        """The hosts that the cause concerns."""
+        """The hosts on which the problem in `status` occurs. It is empty if no host is known."""
         if self.status == AppStatus.FAILING and self.failing:
             return (self.failing.host,)
         if self.status == AppStatus.WAITING:

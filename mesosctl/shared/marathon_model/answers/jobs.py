@@ -1,6 +1,7 @@
 """The structs in which `/v1/jobs` reports jobs, their schedules and their runs.
 
-They follow the format of Metronome, the job scheduler of DC/OS, so that Metronome's clients can read them. Times are
+A job is a command that runs to completion, on request or on a schedule, and a "run" is one execution of a job. The
+structs follow the format of Metronome, the job scheduler of DC/OS, so that Metronome's clients can read them. Times are
 text such as `2026-01-31T12:00:00.000+0000`.
 """
 
@@ -98,15 +99,19 @@ class JobStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, r
 
     id: str
     run: dict[str, Any]
-    """The `run` section of the definition.
+    """The section `run` of the job's definition, which has the command and its resources.
 
-    It stays raw JSON, so that a client preserves fields that later releases add.
+    It stays raw JSON, so that a client preserves fields that later releases of mesosctl add.
     """
     description: str
     labels: dict[str, str]
     schedules: tuple[ScheduleStatus, ...] | None = None
     active_runs: tuple[RunStatus, ...] = ()
-    """Omitted if there are none, because `dcos job list` takes even an empty list to mean that the job is running."""
+    """The unfinished runs.
+
+    An empty list is left out of the JSON, because the command `dcos job list` would conclude from it that the job is
+    running.
+    """
     history_summary: RunCounts | None = None
     history: RunHistory | None = None
 

@@ -1,8 +1,8 @@
 """Decides whether a release, the rollout of a new version of an app, has failed.
 
-Marathon reports symptoms, such as crashes or a failing health check. Many of them go away by themselves while instances
-start. The commands, the web UI and the alerts all call `find_release_failure`, so that they agree on when to stop
-waiting.
+Marathon reports symptoms, such as crashes or a failing health check. Many symptoms go away by themselves while
+instances start. mesosctl's commands, the web UI and the alerts all call `find_release_failure`, so that they agree on
+when to stop waiting.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ def find_release_failure(
     `since` is the release's version, which is a timestamp. Crashes count only if the last crash happened at or after
     that time.
 
-    `grace` is the longest health check grace period that the user wrote in the app's definition file. It extends the
-    time allowed for a health check to pass. A symptom's `start_seconds` includes the grace period only if it differs
-    from the default, because Marathon cannot tell a written default from an omitted value. The caller has the file, and
-    can tell.
+    `grace` is the longest health check grace period that the user wrote in the app's definition file. A health check
+    gets at least that long to pass. Usually the symptom's `start_seconds` covers the grace period already. But Marathon
+    ignores a grace period that equals the default, because it cannot tell whether the user wrote that value. Only a
+    caller that has the file knows.
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:

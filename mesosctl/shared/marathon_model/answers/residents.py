@@ -52,7 +52,8 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     id: str
     app: str
     incarnation: int
-    """The sequence number of the instance's current task, or of its next one.
+    """The sequence number of the instance's current task. If the instance is stopped, it is the number of the next
+    task.
 
     As long as the instance is stopped and this number stays the same, nothing has written to its volumes.
     """
@@ -66,9 +67,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """Whether the instance runs and passes its health checks, if it has any."""
     has_health_checks: bool = False
     awaits_readiness: bool = False
-    """Whether the instance has started again after a hold (see `held_for`), and has yet to pass its readiness
-    checks.
-    """
+    """Whether the instance was restarted after a hold (see `held_for`), and has not passed its readiness checks yet."""
     awaits_first_start: bool = False
     """Whether the instance has switched to the copy of its data, but no process has started on that copy yet.
 
@@ -105,11 +104,14 @@ class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """A volume of an app or a pod that was given up as lost. It is reported until a backup is restored into the app."""
+    """A volume of an app or a pod that has been declared lost.
+
+    Marathon reports the loss until a backup is restored into the app.
+    """
 
     app: str
     at: float
-    """When the volume was given up, in seconds since the epoch."""
+    """When the volume was declared lost, in seconds since the epoch."""
     message: str
     """The text of the event in the app's history. It includes the name of the host."""
     has_started: bool

@@ -49,7 +49,7 @@ class UrlReason(StrEnum):
     # unknown
     NO_INGRESS = "no-ingress"
     NO_REPORT = "no-report"
-    """The ingress is older than 0.4, or has not yet reported to the current leader of Marathon."""
+    """The ingress host runs a mesosctl older than 0.4, or has not yet reported to the current leader of Marathon."""
     STALE_REPORT = "stale-report"
     # pending
     CATCHING_UP = "catching-up"
@@ -82,7 +82,7 @@ class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     required: bool = True
     """Whether the app's labels ask for this URL, and the app is meant to run.
 
-    Not every URL is required: each port of an app gets a service port, and so a URL, even if no label asks for it.
+    An app can have URLs that no label asks for, because every port automatically gets a service port.
     """
     seconds: float = 0.0
     """How long the URL has not been served, as far as Marathon knows."""
@@ -100,13 +100,13 @@ class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     tasks: str
     """A digest of the route's tasks.
 
-    A host first probes the route: it makes a test connection to each task, and a test request for each host name. Until
-    that is done, the host reports an empty digest.
+    An ingress host may "probe" a new version of a route: it makes a test connection to each task, and a test request
+    for each host name. Until the probe is done, the host reports an empty digest.
     """
     probed: bool = False
-    """Whether the hosts probe this route.
+    """Whether the ingress hosts probe this route.
 
-    Hosts probe a port only if it has a label, a health check or a `containerPort`.
+    They probe a route only if its port has a label, a health check or a `containerPort`.
     """
 
 
@@ -167,11 +167,12 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The version of each route that the host has applied. Like `faults`, it is keyed by `route_key`."""
     faults: dict[str, tuple[RouteFault, ...]] = {}
     loopback_only: dict[str, tuple[_Text, ...]] = {}
-    """For each `route_key`, the tasks on this host that listen only on a loopback address. HAProxy uses that
-    address.
+    """For each `route_key`, the tasks on this host that listen only on a loopback address.
+
+    HAProxy connects to these tasks at the loopback address.
     """
     uncertified: frozenset[_Text] = frozenset()
-    """The host names that have no certificate on this host, and for which it will not order any."""
+    """The host names for which this host has no certificate, and will not order a certificate either."""
     certified: tuple[_Text, ...] | None = None
     """The names that the host's certificates cover, including wildcards.
 

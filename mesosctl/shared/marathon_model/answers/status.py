@@ -1,8 +1,8 @@
 """The structs in which Marathon reports the runtime state of apps and pods: their tasks, checks and warnings.
 
-The `mesosctl` commands decode Marathon's responses into them. Apache's Marathon sends the same fields, except for
-diagnoses and `AppOverview`, which only mesosctl's own Marathon has. The "ingress" is the cluster's HAProxy load
-balancer.
+The `mesosctl` commands decode Marathon's responses into these structs. The original Marathon sends the same fields,
+except for diagnoses and `AppOverview`, which only mesosctl's own Marathon has. The "ingress" is the cluster's HAProxy
+load balancer.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ class ContainerEndpoint(_Answer, frozen=True, kw_only=True):
 class ContainerState(_Answer, frozen=True, kw_only=True):
     name: str = ""
     status: str = ""
-    """The state of its task."""
+    """The state of the container's task, such as `TASK_RUNNING`."""
     task_id: str = msgspec.field(default="", name="containerId")
     conditions: tuple[ContainerCondition, ...] = ()
     endpoints: tuple[ContainerEndpoint, ...] = ()

@@ -3,8 +3,8 @@
 The request's body is a `Change`. Marathon processes the change as usual, with the caller's rights, but stops before
 storing anything. Marathon responds with status 200 and a `Verdict`, even if it would refuse the change.
 
-Apache's Marathon, and mesosctl's Marathon before release 0.4, respond with 404. The client then falls back on
-`marathon_model.preview`, which makes the checks that need no server.
+Only mesosctl's own Marathon has this endpoint, since mesosctl 0.4. Other Marathons respond with 404. The client then
+falls back on `marathon_model.preview`, which makes the checks that need no server.
 """
 
 from __future__ import annotations
@@ -28,19 +28,20 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
     """
 
     groups: tuple[Definition, ...] = ()
-    """Each is treated as in `PUT /v2/groups`. If a group omits `apps` or `groups`, its stored apps or subgroups are
-    kept.
+    """Groups to create or update, as by `PUT /v2/groups`.
+
+    If a group omits `apps` or `groups`, its stored apps or subgroups are kept.
     """
     apps: tuple[Definition, ...] = ()
-    """They are treated as in a single `PUT /v2/apps`."""
+    """Apps to create or update, as by a single `PUT /v2/apps`."""
     pods: tuple[Definition, ...] = ()
-    """Each is created or replaced."""
+    """Pods to create or replace."""
     restarts: tuple[str, ...] = ()
-    """Ids of apps."""
+    """The ids of the apps to restart."""
     removals: tuple[str, ...] = ()
-    """Ids of apps, pods and groups."""
+    """The ids of the apps, pods and groups to remove."""
     jobs: tuple[Definition, ...] = ()
-    """Each is created or replaced, with its schedules, as by `/v0/scheduled-jobs`."""
+    """Jobs to create or replace together with their schedules, as by `/v0/scheduled-jobs`."""
     partial: bool = False
     """Whether each app in `apps` keeps the stored values of the fields that it omits, as with `?partialUpdate=true`."""
     create_only: bool = False
@@ -70,7 +71,7 @@ class Code(StrEnum):
     """A running deployment changes the same app. `force` overrides that deployment."""
     OVER_LIMIT = "over-limit"
 
-    # These are probable mistakes if the change introduces them, and warnings otherwise.
+    # Probable mistakes. They are only warnings if the stored definition has the same problem already.
     UNKNOWN_FIELD = "unknown-field"
     """A field that Marathon does not have, such as `replicas`."""
     DROPPED_FIELD = "dropped-field"
@@ -121,12 +122,13 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     """A refusal, a probable mistake or a warning."""
 
     code: str
-    """A `Code`, or one that a later release has added."""
+    """The value of a `Code`. It is a plain string, because a later release of mesosctl may add codes."""
     id: str
     """The app, pod, group or job; empty if the finding is about the whole change."""
     field: str
-    """The field's path within that definition, such as `/container/volumes(1)/hostPath`. `/` means the whole
-    definition.
+    """The field's path within that definition, such as `/container/volumes(1)/hostPath`.
+
+    `/` means the whole definition.
     """
     message: str
     """What is wrong, worded so that it can be printed after the field's path: "must be a number"."""
@@ -184,9 +186,7 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     """Persistent volumes, by name: `gained` are created, and `lost` are released with their data."""
     changed_volumes: tuple[VolumeChange, ...] = ()
     without_effect: tuple[str, ...] = ()
-    """Fields and labels that will have no effect. For each, the verdict also has a mistake or a warning that says
-    why.
-    """
+    """The fields and labels that will have no effect. The verdict's mistakes and warnings say why."""
 
 
 class Verdict(msgspec.Struct, frozen=True, rename="camel"):

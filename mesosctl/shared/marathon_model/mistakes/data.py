@@ -1,8 +1,9 @@
 """Finds changes to apps and pods that would separate clients from their data.
 
 There are two cases. First, an instance writes to a directory of its host, but may restart on another host. Second, a
-VIP (a virtual IP that balances clients over instances) already serves data, and a change puts a new, empty persistent
-volume behind the same VIP. `marathon_model.review` runs these checks, and shows each resulting `Notice` to the user.
+VIP (a virtual IP) balances clients over instances that have data in persistent volumes. If a change adds an instance
+with a new, empty volume to that VIP, some clients would no longer see the data. `marathon_model.review` runs these
+checks, and shows each resulting `Notice` to the user.
 
 A `RunSpec` is an app or a pod. It is `resident` if it has persistent volumes.
 """
@@ -74,7 +75,8 @@ class DataBehindVips:
         self._count_instances_with_volumes = with_volumes
 
     def check_new_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
-        """Yield a notice for each VIP that serves data and would also lead to a new, empty volume.
+        """Yield a notice for each VIP with existing data that would send clients to an instance with a new, empty
+        volume.
 
         `before` and `after` are the old and the new definition. `before` is None for a new app or pod.
         """

@@ -53,16 +53,16 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
 def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
-    A misspelt field is a probable mistake. A misplaced field, or a field of Docker Compose or Kubernetes, is usually a
-    probable mistake too. It is only a warning if Marathon would do the same without it, as with `restart: always`. A
-    name that resembles nothing known is also a warning.
+    A misspelt field is a probable mistake. So is a field that is misplaced, or that comes from Docker Compose or
+    Kubernetes. Such a field is only a warning if it asks for what Marathon does anyway, as `restart: always` does. A
+    name that resembles nothing known is also only a warning.
     """
-    # `field.within` is the path of the enclosing object, and `field.siblings` are the names that are valid in that
-    # object.
+    # `find_equivalent` looks up Marathon's counterpart of a misplaced field or of another tool's field. `field.within`
+    # is the path of the enclosing object, and `field.siblings` are the names that are valid in that object.
     equivalent = find_equivalent(kind, field.within, field.name)
     if suggestion := find_closest_name(field.name, field.siblings):
-        # Prefer the translation of another tool's field to a similar name. For example, Kubernetes' periodSeconds looks
-        # like gracePeriodSeconds, but means intervalSeconds.
+        # If the field has a known counterpart, suggest that instead of the similar name. For example, Kubernetes'
+        # periodSeconds looks like gracePeriodSeconds, but means intervalSeconds.
         if equivalent and equivalent.field and equivalent.field in field.siblings:
             suggestion = equivalent.field
         return Notice(

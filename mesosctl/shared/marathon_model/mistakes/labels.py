@@ -1,13 +1,14 @@
 """Finds labels of an app or a pod that ask for a host name, a service port or a virtual IP (VIP), but would not work.
 
 `marathon_model.review` runs the public functions. Each yields a `Notice` per problem, with a correction if one can be
-guessed.
+guessed. A notice with the code `NO_EFFECT` is only a warning. The other codes used here mark a probable mistake, which
+the user must fix or explicitly accept.
 
 Most checks concern the ingress, the cluster's HAProxy load balancer, which reads the same labels as marathon-lb:
 
     HAPROXY_GROUP=external              selects the load balancers that serve the app
     HAPROXY_0_VHOST=shop.example.com    gives a host name to the app's port with the index 0
-    HAPROXY_0_PORT=10001                sets that port's service port, on which the ingress listens for it
+    HAPROXY_0_PORT=10001                makes the ingress forward its own port 10001 (the "service port") to that port
 
 `compute_exposure` parses these labels into a "route" for each port of the app. A route's `groups` are its values of
 `HAPROXY_GROUP`. They have nothing to do with the class `Group`, which is a folder in Marathon's tree of apps.
@@ -125,8 +126,8 @@ def check_shadowed_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> I
     """Yield a notice for each route of another app whose requests this app would take over.
 
     If a request matches the paths of two routes, the route with the higher `BACKEND_WEIGHT` gets the request. So a high
-    weight can shadow a path of another app. This app would still look healthy after its deployment, and nothing else
-    would reveal the problem.
+    weight can shadow a path of another app. The deployment would succeed, so without this check nothing would reveal
+    the problem.
     """
     if not isinstance(spec, App):
         return
@@ -309,8 +310,9 @@ def _guess_value(app: App, problem: LabelProblem) -> str | None:
 
 
 def _pick_group_label(app: App, index: int) -> str:
-    """Return the name of the label that sets a port's group: `HAPROXY_n_GROUP` if it exists, or else
-    `HAPROXY_GROUP`.
+    """Return the name of the label that sets a port's group.
+
+    This is `HAPROXY_n_GROUP` if the app has that label, and otherwise `HAPROXY_GROUP`.
     """
     port_label = f"HAPROXY_{index}_GROUP"
     return port_label if port_label in app.labels else "HAPROXY_GROUP"
@@ -348,8 +350,8 @@ def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) ->
 def _check_service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice if an app asks for a service port outside the ranges that the ingress allows."""
     label = f"HAPROXY_{route.index}_PORT"
-    # Every port of an app has a service port. It matters only if a label shows that the user wants the ingress to serve
-    # it.
+    # Every port of an app gets a service port automatically. Check that service port only if a `PORT` or `GROUP` label
+    # shows that the user wants it served.
     is_requested = label in app.labels or bool(route.groups)
     if route.port and not ingress.allows_service_port(route.port) and is_requested:
         ranges = ", ".join(f"{first}-{last}" if first < last else str(first) for first, last in ingress.service_ports)
