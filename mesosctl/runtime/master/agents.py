@@ -1,16 +1,17 @@
 """Manages the Mesos master's agents: registers them, pings them, marks them unreachable and removes them.
 
-`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master. Its *pid* is
-not a process id, but its address in the form `name@ip:port`. The *registry* is the master's durable storage, which the
-next leader reads after a failover. An *admission* is an accepted registration. A *departure* means that an agent is
-removed or marked unreachable.
+`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master. An agent's
+*pid* is not a process id, but its address in the form `name@ip:port`. The *registry* is the master's durable storage,
+which the next leading master reads after a failover. An *admission* is an accepted registration. A *departure* means
+that an agent is removed or marked unreachable.
 
-An agent that the master knows is in one of four collections of `State`:
+Each agent that the master knows is in one of four collections of `State`:
 
-    recovered      It is in the registry, but has not registered since this master began to lead.
-    agents         It is registered. While its stream is broken, it keeps its tasks, but its resources are not offered.
-    unreachable    It missed its pings, did not come back in time, or its host is silent. It may return with its tasks.
-    gone           An operator has declared that it will never return, and its id is refused.
+    recovered      Agents that are in the registry, but have not registered since this master became the leader.
+    agents         Registered agents. While its stream is broken, an agent keeps its tasks, but is not offered.
+    unreachable    Agents that missed their pings, did not come back after a failover, or whose host does not answer.
+                   They may return with their tasks.
+    gone           Agents that an operator has declared lost forever. Their ids are refused.
 
 Invariants:
 
@@ -18,7 +19,7 @@ Invariants:
   contradicts what frameworks have heard.
 - The master keeps working during such a write. Meanwhile the stream may break, the agent may register again, or an
   operator may mark the agent gone. `_streams_being_admitted`, `_agents_being_admitted` and `_departing` track the
-  writes in progress, and `_admit` repeats the checks whose result may have changed.
+  writes in progress. After the write, `_admit` repeats the checks whose result may have changed.
 - At most one registered agent has a given address and port.
 - An agent stops all its tasks if its registration is refused. So for a temporary problem, the master only closes the
   stream, and the agent tries again.
@@ -55,7 +56,7 @@ _Reason = TaskStatus.Reason
 
 
 class Agents:
-    """Moves agents between the four collections, and tells frameworks and the allocator about the consequences."""
+    """Moves agents between the four collections of `State`, and informs the frameworks and the allocator."""
 
     def __init__(self, state: State, offers: Offers, tasks: MasterTasks, reconciler: AgentReconciler) -> None:
         self._state = state
@@ -64,6 +65,9 @@ class Agents:
         self._reconciler = reconciler
         self._records = AgentRecords(state.registrar)
         self._removal_limiter = RateLimiter(state.clock, state.options.agent_removal_interval)
+        """Limits how fast agents are marked unreachable. `acquire(callback)` runs the callback when its turn has
+        come.
+        """
         # `HostWatch` probes the agents' hosts, to notice a lost host sooner than missed pings would.
         self.hosts = HostWatch(state, self._on_host_lost, self._update_stored_record)
         self._agents_being_admitted: set[str] = set()
@@ -100,13 +104,13 @@ class Agents:
     def _give_up_recovered(self, expected: int) -> None:
         """Mark the agents that did not come back after a failover as unreachable.
 
-        If too many are missing, stop the master instead. `expected` is the number of agents that this master began to
-        wait for.
+        If too many agents are missing, stop the master instead. `expected` is the number of agents that this master
+        began to wait for.
         """
         missing = [*self._state.recovered.values()]
         limit = self._state.options.recovery_agent_removal_limit
-        # If so many are missing, the fault is probably with this master or its network. Marking them unreachable would
-        # make frameworks replace tasks that still run.
+        # If so many agents are missing, the fault probably lies with this master or its network. Marking the agents
+        # unreachable would make frameworks replace tasks that still run.
         if len(missing) > limit * expected:
             self._state.emit(
                 Abort(
@@ -163,9 +167,10 @@ class Agents:
         self._streams_being_admitted.add(stream)
         self._agents_being_admitted.add(agent.id)
 
-        # A drained host may return as a new agent, which must stay deactivated like the old agent. The `arriving`
-        # callbacks copy the deactivation. They run before the admission is written, so a failover in between cannot
-        # leave the new agent open to tasks.
+        # An operator may have deactivated a host's agent for maintenance, and the host may then return as a new agent
+        # without an id. The new agent must be deactivated too. The callbacks in `arriving` copy the deactivation from
+        # the old agent. They run before the admission is written, so that a failover in between cannot leave the new
+        # agent open to tasks.
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
@@ -205,8 +210,8 @@ class Agents:
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
         """Complete a registration, now that the agent's record is durable in the registry.
 
-        Replace any earlier registration, send the agent a confirmation, and reconcile its tasks. Then begin to offer
-        its resources and to ping it.
+        Replace any earlier registration, send the agent a confirmation, and update the master's records from the tasks
+        that the agent reports. Then begin to offer the agent's resources and to ping the agent.
 
         The registration is dropped if, during the write, the agent has registered again or `_is_excluded` has become
         true.
@@ -257,8 +262,8 @@ class Agents:
             ),
         )
         if existing is not None:
-            # The last change of the agent's reservations may have been lost with the previous stream, so send the
-            # reservations again.
+            # `checkpointed` holds the agent's reservations and volumes. Their last change may have been lost with the
+            # previous stream, so send them again.
             self._state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
             self._send_agent_news(agent)
@@ -281,9 +286,7 @@ class Agents:
             self.on_disconnected(stream)
 
     def _send_agent_news(self, agent: RegisteredAgent) -> None:
-        """Send the agent's current host name, zone and attributes to the frameworks that have asked for such
-        updates.
-        """
+        """Send the agent's current host name, zone and attributes to the frameworks that have asked for such news."""
         for framework in self._state.frameworks.values():
             if agent_news.is_requested_by(framework.info):
                 self._state.send(framework, agent_news.make_news_event(agent.info))
@@ -294,9 +297,7 @@ class Agents:
             self._give_up_on_agent(predecessor)
 
     def _is_excluded(self, agent: RegisteredAgent) -> bool:
-        """Return whether the agent has been marked gone, is departing, or is on a machine that is down for
-        maintenance.
-        """
+        """Return whether the agent is marked gone, is departing, or is on a machine that is down for maintenance."""
         return agent.id in self._state.gone or agent.id in self._departing or agent.machine in self._state.down
 
     def find_known(self, agent_id: str) -> RegisteredAgent | None:
@@ -309,9 +310,9 @@ class Agents:
         )
 
     def on_disconnected(self, stream: str) -> None:
-        """Stop offering the resources of an agent whose stream broke, until it reconnects.
+        """Stop offering the resources of an agent whose stream broke, until the agent reconnects.
 
-        The agent is not marked unreachable because of the broken stream, but only after it has missed its pings.
+        A broken stream does not make the agent unreachable. Missed pings do that later.
         """
         self._streams_being_admitted.discard(stream)
         agent = self._state.agents_by_stream.get(stream)
@@ -329,8 +330,9 @@ class Agents:
         self.hosts.on_heard(agent)
         if withheld != self._state.allocator.withheld(agent.id):
             self._state.allocator.withhold(agent.id, withheld)
-            # Rescind the offers even if the change only makes resources available again. The allocator never offers a
-            # disk or a port by itself. The CPUs and memory must be taken back, so that a new offer can have them all.
+            # Rescind the offers even if a disk or port has only become available again. The allocator makes no offer
+            # that consists of a disk or a port alone. So the CPUs and memory must be taken back, to be offered again
+            # together with the disk or port.
             self._rescind_offers(agent)
             self._offers.allocate_soon(agent.id)
 
@@ -345,7 +347,7 @@ class Agents:
         self._begin_departure(agent, partial(self._records.drop, agent.id), partial(self._finish_removal, agent, cause))
 
     def _finish_removal(self, agent: RegisteredAgent, cause: str, state: TaskState = TaskState.TASK_LOST) -> None:
-        """Send the status `state` for each task of a removed agent, and forget the tasks and the agent."""
+        """Report each task of a removed agent as `task_state`, and forget the tasks and the agent."""
         log.warning("Removing agent %s with %d tasks: %s", agent, len(agent.tasks), cause)
         self._state.counters["slave_removals"] += 1
         for task in [*agent.tasks.values()]:
@@ -355,7 +357,7 @@ class Agents:
         self._drop_registered_agent(agent)
 
     def mark_gone(self, agent_id: str, since: float) -> None:
-        """Remove an agent, registered or not, because an operator says that it and its tasks will not come back.
+        """Remove an agent, registered or not, because an operator has declared that the agent will never return.
 
         The agent's tasks, including unreachable tasks, are reported as TASK_GONE_BY_OPERATOR.
         """
@@ -410,7 +412,7 @@ class Agents:
 
     def _give_up_on_agent(self, agent: RegisteredAgent) -> None:
         """Mark an agent as unreachable because it did not register again after a failover."""
-        # The agent may have come back while its removal waited for the rate limit.
+        # The agent may have come back while this call waited for the rate limiter.
         if self._state.recovered.get(agent.id) is not agent or agent.id in self._departing:
             return
         since = self._state.clock.now()
@@ -428,7 +430,8 @@ class Agents:
 
     def forget(self, agent_id: str) -> None:
         """Forget an unreachable agent, unless it is registering again at this moment."""
-        # The deletion would be written after the admission, and would leave a registered agent without a record.
+        # During an admission, the deletion would be written after the new record, and would leave a registered agent
+        # without a record.
         if agent_id not in self._agents_being_admitted:
             self._records.drop(agent_id, lambda: self._state.unreachable.pop(agent_id, None))
 
@@ -436,7 +439,8 @@ class Agents:
         """Count the last ping as missed unless it was answered, and send the next ping."""
         if not agent.ponged:
             agent.missed_pings += 1
-            # The removal is queued once. Pings continue while it waits, so that an answer can still cancel it.
+            # `==` makes sure that the agent is queued only once to be marked unreachable. Pings continue during that
+            # wait, so that an answer can still save the agent.
             if agent.missed_pings == self._state.options.max_agent_ping_timeouts:
                 self._state.counters["slave_unreachable_scheduled"] += 1
                 self._removal_limiter.acquire(partial(self._mark_unreachable_if_silent, agent))
@@ -447,9 +451,7 @@ class Agents:
         agent.ping = self._state.clock.after(self._state.options.agent_ping_timeout, lambda: self._ping(agent))
 
     def _on_host_lost(self, agent: RegisteredAgent) -> None:
-        """Queue an agent to be marked unreachable without waiting for missed pings, because its host does not
-        answer.
-        """
+        """Queue an agent to be marked unreachable at once, because its host does not answer probes."""
         if agent.id in self._state.recovered:
             self._removal_limiter.acquire(partial(self._give_up_on_agent, agent))
         else:
@@ -459,13 +461,13 @@ class Agents:
     def _update_stored_record(self, agent: RegisteredAgent) -> None:
         """Store the record of a registered agent again, unless its admission or departure is being written.
 
-        Storing it at such a moment would overwrite the new record with outdated values.
+        During such a write, this call would overwrite the newer record with outdated values.
         """
         if agent.id not in self._departing and agent.id not in self._agents_being_admitted:
             self._records.store(agent, unreachable=None, done=lambda: None)
 
     def _mark_unreachable_if_silent(self, agent: RegisteredAgent) -> None:
-        """Mark an agent unreachable, unless it has answered while its removal waited for the rate limit."""
+        """Mark an agent unreachable, unless it has answered while this call waited for the rate limiter."""
         is_registered = self._state.agents.get(agent.id) is agent and agent.id not in self._departing
         has_missed_pings = agent.missed_pings >= self._state.options.max_agent_ping_timeouts
         if is_registered and (has_missed_pings or self.hosts.is_lost(agent)):
@@ -493,9 +495,9 @@ class Agents:
     # Removal.
 
     def _begin_departure(self, agent: RegisteredAgent, write: Callable[[Done], object], finish: Done) -> None:
-        """Disconnect an agent, let `write` make its departure durable, then call `finish`.
+        """Disconnect an agent, call `write` to store the departure, and call `finish` once the departure is stored.
 
-        `write` gets a callback, which it must call once the departure is stored.
+        `write` gets a callback, and must call it when the write is durable.
         """
         if agent.id in self._departing:
             return
@@ -536,7 +538,9 @@ class Agents:
         self._tasks.record_status(task, status, status, recover=False)
 
     def _drop_registered_agent(self, agent: RegisteredAgent) -> None:
-        """Forget a departed agent's executors, offers and tasks, and tell operators and frameworks that it has left."""
+        """Forget a departed agent's executors, offers and tasks, and announce the departure to operators and
+        frameworks.
+        """
         for executor in [*agent.executors.values()]:
             self._tasks.remove_executor(executor, recover=False)
         self._rescind_offers(agent)
@@ -565,9 +569,10 @@ class Agents:
 def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent) -> agent_protocol.Register:
     """Return the registration with the reservations and volumes that the master has on record for the agent.
 
-    The master's list is used because the latest changes may not have reached the agent before its connection broke. The
-    agent may also have come back with too few resources to hold these reservations. Its resources are then enlarged,
-    because a refusal would stop all its tasks. Raises ResourcesError if the resources are invalid.
+    The master's list replaces the agent's list, because the latest changes may not have reached the agent before its
+    connection broke. The agent may also have come back with too few resources to hold these reservations. The master
+    then pretends that the agent has enough, because refusing the agent would stop all its tasks. Raise ResourcesError
+    if the resources are invalid.
     """
     info = message.agent
     declared = Resources.from_messages(info.resources)

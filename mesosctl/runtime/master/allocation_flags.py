@@ -17,6 +17,7 @@ def parse_allocation_options(flags: MasterFlags) -> AllocatorOptions:
     """Return the allocator's options from the master's flags."""
     return AllocatorOptions(
         allocation_interval=flags.allocation_interval,
+        # The flag lists alternatives, as in `cpus:0.01|mem:32`. An offer must contain at least one of these amounts.
         min_allocatable=tuple(
             _parse_amounts(alternative) for alternative in flags.min_allocatable_resources.split("|") if alternative
         ),

@@ -1,11 +1,11 @@
 """The core of the Mesos master, a state machine: events come in as method calls, and actions go out through `emit`.
 
-`Master` passes each call of a scheduler, operator or agent to the class that handles it. It does no I/O and gets the
-time from a clock, so tests can simulate a whole cluster. `server.py` does the I/O.
+`Master` passes each call of a scheduler, operator or agent to the class that handles the call. `Master` does no I/O and
+gets the time from a clock, so tests can simulate a whole cluster. `server.py` does the I/O.
 
 A *stream* is the long-lived connection to a scheduler or an agent, and appears here only as an id. The server opens
-streams, reports when they break, and closes them when an action says so. It also checks a scheduler's call with
-`check_call` and `find_framework_for_call` before it passes the call on. The *registry* is the master's durable storage.
+streams, reports when they break, and closes them when an action says so. Before passing on a scheduler's call, the
+server checks the call with `check_call` and `find_framework_for_call`. The *registry* is the master's durable storage.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class Master:
         self.maintenance = Maintenance(self.state, self._offers, self.inverse_offers, self._agents.remove)
 
     def recover(self, registry: Mapping[str, bytes]) -> None:
-        """Read what earlier masters stored. Called once, before `start`."""
+        """Read what earlier masters have stored in the registry. Call this once, before `start`."""
         self.state.registrar.recover(registry)
         self.quotas.recover()
         self.weights.recover()
@@ -79,11 +79,12 @@ class Master:
         self.state.allocator.restore_after_election(
             len(self.state.recovered), self.state.quotas.values(), self.state.weights
         )
-        # Every part has read its records. Free the memory of the registrar's copy by giving it an empty registry.
+        # The registrar, which reads and writes the registry, still holds a copy of all records. Every part has now read
+        # its records, so free that memory by giving the registrar an empty registry.
         self.state.registrar.recover({})
 
     def start(self) -> None:
-        """Start to make offers, and to wait for the agents in the registry."""
+        """Start to make offers, and to wait for the agents in the registry to register again."""
         self.state.elected = self.state.clock.now()
         self._agents.start()
         self._registry_gc.start()
@@ -101,7 +102,7 @@ class Master:
 
         `pid` is the scheduler's address if it uses the old libmesos driver instead of HTTP.
         """
-        # `check_call` has made sure of this.
+        # `check_call` has made sure that the field is set.
         assert call.subscribe is not None
         self._frameworks.subscribe(stream, call.subscribe, pid)
         self.operations.resend_statuses(call.framework_id.value if call.framework_id else "")
@@ -124,7 +125,7 @@ class Master:
         return framework.info if framework else None
 
     def on_scheduler_aborted(self, framework: Framework) -> None:
-        """Handle a scheduler that has aborted its libmesos driver: it gets no offers until it subscribes again."""
+        """Stop the offers to a framework whose scheduler has aborted its libmesos driver, until it subscribes again."""
         self._frameworks.abort(framework)
 
     def on_scheduler_disconnected(self, stream: str) -> None:
@@ -154,7 +155,7 @@ class Master:
     # Operators.
 
     def commit(self, change: RegistryChange, done: Callable[[], None] = lambda: None) -> None:
-        """Write an operator's change to the registry. Once it is durable, let it take effect and call `done`."""
+        """Write an operator's change to the registry. Once the write is durable, apply the change and call `done`."""
         commit(change, self.state.registrar, done)
 
     def set_whitelist(self, hostnames: Iterable[str] | None) -> None:

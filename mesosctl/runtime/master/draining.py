@@ -1,7 +1,7 @@
-"""Deactivates, drains and reactivates agents, or marks them gone, when operators ask the Mesos master to.
+"""Handles the operators' calls to the Mesos master that deactivate, drain or reactivate agents, or mark them gone.
 
 The resources of a deactivated agent are not offered. A *draining* agent is deactivated, and its tasks are also killed.
-Once the frameworks have acknowledged the end of these tasks, the agent is *drained*. If the operator asked for it, the
+Once the frameworks have acknowledged the end of these tasks, the agent is *drained*. With the option `mark_gone`, the
 agent is then marked *gone*, and can never come back. A *restriction* is the record that an agent is deactivated,
 draining or drained. Restrictions are stored in the registry, the master's durable storage.
 
@@ -49,7 +49,7 @@ class Draining:
 
     The methods for operator calls change nothing themselves. They check the call and return a `RegistryChange`, which
     consists of records and a function `take_effect`. The caller writes the records to the registry, and then calls
-    `take_effect`. A record with the value None is deleted.
+    `take_effect`. A record with the value None stands for a deletion.
     """
 
     def __init__(self, state: State, offers: Offers, agents: Agents) -> None:
@@ -58,7 +58,7 @@ class Draining:
         self._agents = agents
         self._restrictions: dict[str, Restriction] = {}
         self._finishing: set[str] = set()
-        """The ids of the agents that have finished draining, until their new state is stored in the registry."""
+        """The ids of the agents that have finished draining, but whose new state is not stored in the registry yet."""
         self._predecessors: dict[str, list[str]] = {}
         """For each new agent that is still registering, the ids of the agents whose restriction it has inherited."""
         # The `arriving` callbacks run when a new agent gets its id. The `admitted` callbacks run when any agent has
@@ -90,8 +90,8 @@ class Draining:
     def reactivate(self, agent_id: str) -> RegistryChange:
         """Return the change for REACTIVATE_AGENT, which lifts the restriction so that the agent gets tasks again.
 
-        The restrictions of other agents at the same address are lifted too. Raises Refusal (400) if the agent has no
-        restriction or is still draining.
+        The restrictions of other agents at the same address are lifted too, so that no later agent inherits them.
+        Raises Refusal (400) if the agent has no restriction or is still draining.
         """
         restriction = self._restrictions.get(agent_id)
         if restriction is None:
@@ -129,7 +129,7 @@ class Draining:
         return self._make_gone_change(agent_id)
 
     def forget(self, agent_id: str) -> None:
-        """Forget a gone agent."""
+        """Delete the record that an agent is gone."""
         self._state.registrar.put(GONE, agent_id, None, lambda: self._state.gone.pop(agent_id, None))
 
     def is_restricted(self, agent_id: str) -> bool:
@@ -187,7 +187,10 @@ class Draining:
         return RegistryChange((Record(RESTRICTIONS, agent_id, None), Record(GONE, agent_id, gone)), take_effect)
 
     def _find_restricted_at_same_address(self, agent: RegisteredAgent) -> list[str]:
-        """Return the ids of the restricted agents that have the same host name, address and port as `agent`."""
+        """Return the ids of the restricted agents that have the same host name, IP address and port as `agent`.
+
+        An agent's `machine` is its host name and IP address. Its `pid` is its address in the form `name@ip:port`.
+        """
         agent_ids: list[str] = []
         for agent_id in self._restrictions:
             other = self._agents.find_known(agent_id)
@@ -196,7 +199,9 @@ class Draining:
         return agent_ids
 
     def _inherit_restriction(self, agent: RegisteredAgent) -> None:
-        """Give a new agent the restriction of its predecessor, unless the predecessor was to be marked gone."""
+        """Give a new agent the restriction of its predecessor, unless the predecessor is being drained with
+        `mark_gone`.
+        """
         for predecessor in self._find_restricted_at_same_address(agent):
             restriction = self._restrictions[predecessor]
             if restriction.drain is None or not restriction.drain.config.mark_gone:
@@ -205,7 +210,7 @@ class Draining:
                 self._state.registrar.put(RESTRICTIONS, agent.id, restriction)
 
     def _apply_restriction(self, agent: RegisteredAgent) -> None:
-        """Enforce an agent's restriction, if it has one: stop its offers and, if it is draining, kill its tasks.
+        """Enforce an agent's restriction, if there is one: stop the agent's offers and, for a drain, kill its tasks.
 
         This is called when the agent has just registered, or its restriction has changed.
         """

@@ -2,10 +2,12 @@
 
 The routes for schedulers and agents are in `server.py`.
 
-A *view* is a function that turns the master's state into the JSON of a read-only endpoint such as `/state`. These
-endpoints are older than the operator API, and treat every HTTP method like GET. A view gets a `Permit`, which says what
-the requesting user may see. A view can return a long list as `LazyList(function, items)`. The function is then applied
-to the items only while the response is being encoded, in small batches, so that the master stays responsive.
+A *view* is a function that turns the master's state into the JSON of a read-only endpoint such as `/state`. Such
+endpoints are older than the operator API at `/api/v1`, and treat every HTTP method like GET. A view gets a `Permit`,
+which says what the requesting user may see.
+
+A view can return a long list as `LazyList(function, items)`. `function` is applied to the items only while the response
+is being encoded, in small batches, so that the master stays responsive.
 """
 
 from __future__ import annotations
@@ -57,9 +59,10 @@ View = Callable[[State, Mapping[str, str], Permit], object]
 
 
 def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) -> list[web.RouteDef]:
-    """Return the master's routes for operators, and connect the operators' event stream to the master's state.
+    """Return the master's routes for operators.
 
-    `flags` are the master's flags as `/flags` shows them. `tls` is for connections to agents that use HTTPS.
+    As a side effect, changes of the master's state are from now on sent to the subscribers of the operator API. `flags`
+    are the master's flags as `/flags` shows them. `tls` is for connections to agents that use HTTPS.
     """
     state = server.master.state
     log_dir = flags.get("log_dir")
@@ -118,7 +121,7 @@ def _answer_with_view(state: State, shared: SharedResponses, view: View, request
     """Answer a request with a view of the part of the state that the user may see.
 
     Concurrent requests share one response if they have the same view and query, and their users may see the same
-    things. `permit.viewer` is equal for such users.
+    things. `permit.visibility_key` is equal for such users.
     """
     permit = permit_of(request)
     key = view, permit.visibility_key, tuple(sorted(request.query.items()))
@@ -133,7 +136,7 @@ def _answer_with_view(state: State, shared: SharedResponses, view: View, request
 async def _redirect_to_this_master(state: State, request: web.Request) -> web.StreamResponse:
     """Answer `/redirect` with the address of the leading master, which is this master.
 
-    `leadership.py` intercepts the requests to a master that is not the leader.
+    Only the leader runs this function. On any other master, `leadership.py` answers the request first.
     """
     info = state.options.info
     return empty_response(307, {hdrs.LOCATION: f"//{format_host_and_port(info.hostname or '', info.port)}"})

@@ -1,9 +1,9 @@
 """Manages the Mesos master's frameworks: subscription, failover of schedulers, disconnection and removal.
 
 A framework, such as Marathon, is a scheduler together with its tasks. The scheduler receives events on a *stream*, a
-long-lived connection that appears here as an id. If the stream breaks, the framework and its tasks live on for the
-framework's failover timeout. During that time, a scheduler may subscribe again. A removed framework is kept in the list
-of *completed* frameworks. `core.Master` passes the schedulers' calls here.
+long-lived connection that appears here as an id. If the stream breaks, the master keeps the framework and its tasks
+until the framework's failover timeout has passed. During that time, a scheduler may subscribe again. A removed
+framework is kept in the list of *completed* frameworks. `core.Master` passes the schedulers' calls here.
 """
 
 from __future__ import annotations
@@ -65,7 +65,8 @@ class Frameworks:
         existing = self._state.frameworks.get(info.id.value) if info.id else None
         if problem is None and info.id and info.id.value in self._state.completed:
             problem = "Framework has been removed"
-        # A framework must keep its principal. But a framework without a principal may subscribe again with one.
+        # A framework must keep its principal. But a framework that had no principal may gain a principal when it
+        # subscribes again.
         if problem is None and existing and existing.info.principal:
             problem = validate_same_principal(existing.info, info)
         if problem is None and existing is None:
@@ -143,9 +144,10 @@ class Frameworks:
         self._state.changed(FrameworkRemoved(framework))
 
     def recover(self, info: FrameworkInfo) -> Framework:
-        """Add a framework that this master does not know, but that an agent has reported, as after a failover.
+        """Add a framework that this master does not know, but that an agent has reported.
 
-        The framework gets no offers until its scheduler subscribes again.
+        This happens after a failover to a new master. The framework gets no offers until its scheduler subscribes
+        again.
         """
         framework = self._create_framework(info)
         framework.recovered = True
@@ -235,7 +237,8 @@ class Frameworks:
         self._withdraw_offers(framework)
         self._apply_update(framework, info, call)
 
-        # Deactivating the framework drops the offer filters that its previous scheduler set.
+        # Deactivate the framework for a moment, because that drops the offer filters that its previous scheduler has
+        # set.
         self._state.allocator.deactivate_framework(framework.id)
         self._state.allocator.activate_framework(framework.id)
         framework.recovered = False
@@ -310,8 +313,9 @@ class Frameworks:
         self._state.send(framework, Event(type=Event.Type.SUBSCRIBED, subscribed=subscribed))
         self._send_heartbeat(framework)
 
-        # An agent that registers again may have a new host name or zone. A framework can ask to be told of such
-        # changes, and may have missed some while it was disconnected.
+        # An agent that registers again may have a new host name or zone. A framework can ask for news of such changes.
+        # It may have missed some news while it was disconnected, so send the news for every agent that has registered
+        # again.
         if agent_news.is_requested_by(framework.info):
             for agent in self._state.agents.values():
                 if agent.reregistered:
@@ -338,7 +342,7 @@ class Frameworks:
         self._state.emit(CloseScheduler(stream))
 
     def _withdraw_offers(self, framework: Framework) -> None:
-        """Withdraw the offers of a framework without telling its scheduler, which is no longer listening."""
+        """Withdraw a framework's offers. Its scheduler is no longer listening, and so is not told."""
         for offer in [*framework.offers.values()]:
             self._offers.give_back(offer)
 
@@ -375,8 +379,9 @@ class Frameworks:
 
     def _add_to_completed(self, framework: Framework) -> None:
         """Add a framework to the list of completed frameworks, and drop the oldest if there are too many."""
-        # `mesosctl doctor` and `verify` register a test framework each time, and may run every few minutes. Keep only
-        # the latest test framework, so that they do not push the users' frameworks out of the list.
+        # The commands `mesosctl doctor` and `mesosctl verify` each register a test framework, and may run every few
+        # minutes. Keep only the latest test framework, so that test frameworks do not push the users' frameworks out of
+        # the list.
         if framework.info.name == probe_names.FRAMEWORK:
             earlier_ids = [
                 completed.id

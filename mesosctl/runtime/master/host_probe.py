@@ -1,8 +1,8 @@
 """Tests over TCP whether the kernel of a Mesos agent's host is running. The agent process need not respond.
 
-The master's `host_watch.py` asks for these probes, to tell a lost host from an agent that is busy or restarting. A host
-is alive if it acknowledges the data on the agent's existing connection. It is also alive if it accepts or refuses a new
-connection.
+The master's `host_watch.py` asks for these probes, to distinguish a lost host from an agent that is only busy or
+restarting. A host is alive if it acknowledges the data on the agent's existing connection. A host is also alive if it
+accepts or refuses a new connection.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ from mesosctl.runtime.master.actions import HostAnswer
 from mesosctl.runtime.master.host_watch import ROUND_SECONDS
 
 PROBE_SECONDS = 0.9 * ROUND_SECONDS
-"""The timeout for connecting, which must end before the next round of probes.
+"""The timeout for connecting. A probe must end before the next round of probes begins.
 
-The kernel repeats an unanswered SYN after a second, and the timeout leaves time for that.
+The kernel repeats an unanswered SYN after a second, and the timeout leaves time for that second attempt.
 """
 _NO_ANSWER_ERRNOS = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
 """The connection errors which mean that the host did not answer."""
 _TCP_INFO = struct.Struct("=3xB20xI")
-"""The fields `tcpi_probes` and `tcpi_unacked` of Linux's `struct tcp_info`."""
+"""The layout that reads `tcpi_probes` and `tcpi_unacked` from Linux's `struct tcp_info`, and skips other fields."""
 
 
 async def probe_host(ip: str, port: int, stream: asyncio.BaseTransport | None) -> HostAnswer:
     """Return whether and how the host of the agent at `ip` and `port` answers.
 
-    `stream` is the agent's connection to this master, if it has one. A new connection is tried only if the stream does
-    not show that the host is alive.
+    `stream` is the agent's connection to this master, or None if the agent is not connected. A new connection is tried
+    only if the stream does not show that the host is alive.
     """
     if _is_acknowledged(stream):
         return HostAnswer.ALIVE
@@ -46,13 +46,14 @@ async def probe_host(ip: str, port: int, stream: asyncio.BaseTransport | None) -
 def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
     """Return whether the agent's host has acknowledged everything written to `stream`, including a recent ping.
 
-    `tcpi_unacked` counts the segments that were sent and not acknowledged. It misses data that has not left the
-    master's host. That can happen for two reasons. The master's own firewall may drop the packets, or the agent may be
-    so busy that its receive buffer is full. Only the second case shows that the agent's host is alive.
+    Two of the kernel's counters must be zero. The first, `tcpi_unacked`, counts the segments that were sent and not
+    acknowledged. But it does not count data that has not even left the master's host. Data stays behind in two cases.
+    The master's own firewall may drop the packets. Or the agent may be so busy that its receive buffer is full, and
+    then its host is alive.
 
-    The length of the send queue (SIOCOUTQ) is the same in both cases. But in both cases the kernel sends TCP window
-    probes, and these are answered only in the second case. So unanswered window probes (`tcpi_probes`) also count as a
-    missing acknowledgement.
+    The length of the send queue (SIOCOUTQ) cannot tell these cases apart. But in both cases the kernel sends TCP window
+    probes, which only the busy agent's host answers. So the second counter is `tcpi_probes`, the number of unanswered
+    window probes.
     """
     connection = stream.get_extra_info("socket") if stream and not stream.is_closing() else None
     if connection is None or not hasattr(socket, "TCP_INFO"):
