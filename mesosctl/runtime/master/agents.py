@@ -346,13 +346,13 @@ class Agents:
             self._state.counters[f"slave_removals/reason_{reason}"] += 1
         self._begin_departure(agent, partial(self._records.drop, agent.id), partial(self._finish_removal, agent, cause))
 
-    def _finish_removal(self, agent: RegisteredAgent, cause: str, state: TaskState = TaskState.TASK_LOST) -> None:
+    def _finish_removal(self, agent: RegisteredAgent, cause: str, task_state: TaskState = TaskState.TASK_LOST) -> None:
         """Report each task of a removed agent as `task_state`, and forget the tasks and the agent."""
         log.warning("Removing agent %s with %d tasks: %s", agent, len(agent.tasks), cause)
         self._state.counters["slave_removals"] += 1
         for task in [*agent.tasks.values()]:
             framework = self._state.frameworks[task.framework_id]
-            self._report_task_lost(framework, task, state, f"Agent {agent.info.hostname} removed: {cause}")
+            self._report_task_lost(framework, task, task_state, f"Agent {agent.info.hostname} removed: {cause}")
             self._tasks.mark_completed(task)
         self._drop_registered_agent(agent)
 
