@@ -1,8 +1,10 @@
-"""Deletes the sandboxes (working directories) of containers that ended long ago, and the agent's files about them.
+"""Deletes the sandboxes (working directories) of containers that ended long ago, together with their checkpoints.
 
-Those files are called the container's "checkpoint". When a container ends, the agent sets the modification time of its
-sandbox. The sandbox expires when it is older than the flag `gc_delay`. The garbage collector (`collector.py`) deletes
-it sooner if the disk needs the space.
+A container's "checkpoint" is the files in `work_dir/meta` from which a restarted agent learns about the container.
+
+When a container ends, the agent sets the modification time of its sandbox. The sandbox expires when that time is longer
+ago than the flag `gc_delay`. The garbage collector (`collector.py`) deletes a sandbox sooner if the disk needs the
+space.
 """
 
 from __future__ import annotations
@@ -73,10 +75,9 @@ def mark_ended(directory: str) -> None:
 
 
 class SandboxGc:
-    """Deletes expired sandboxes.
+    """Deletes expired sandboxes, and offers the sandboxes that have not expired yet to the garbage collector.
 
-    It also reports the other sandboxes of ended containers to the garbage collector, through `list_places` and
-    `list_garbage`.
+    The collector calls `list_places` and `list_garbage`.
     """
 
     def __init__(self, work_dir: str, delay: float, clock: Clock, registry: TaskRegistry, store: Store) -> None:
@@ -113,8 +114,9 @@ class SandboxGc:
                 await self.expire()
 
     async def expire(self) -> None:
-        """Delete the expired sandboxes, and the sandboxes of probes. Raises OSError if the sandboxes cannot be
-        listed.
+        """Delete the expired sandboxes, and the sandboxes of probes.
+
+        Raises OSError if the sandboxes cannot be listed.
         """
         ended = await self._find_ended_sandboxes()
         oldest_kept = self._clock.now() - self._delay
@@ -129,10 +131,11 @@ class SandboxGc:
         return (self._directory(),)
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Return the old or the recent sandboxes of ended containers, oldest first.
+        """Return the old or the recent sandboxes of ended containers, depending on `kind`, oldest first.
 
-        Until the agent has recovered, the registry cannot tell which containers have ended. During that time, this
-        returns the sandboxes in which no process runs. Removing such a sandbox only empties it.
+        Until the agent has read its checkpoint, the registry cannot tell which containers have ended. During that time,
+        this method returns the sandboxes in which no process runs. The collector then only empties such a sandbox; see
+        `_empty_sandbox`.
         """
         if kind not in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX):
             return []
@@ -187,7 +190,8 @@ class SandboxGc:
     async def _remove(self, sandbox: Sandbox) -> None:
         """Delete a sandbox, and then its empty parent folders and its checkpoint. Raises OSError."""
         async with self._removing:
-            if not sandbox.path.exists():  # it expired while the collector was at work
+            # Both `expire` and the collector call this method, so the sandbox may have been deleted already.
+            if not sandbox.path.exists():
                 return
             try:
                 _refuse_mounts(sandbox.path)
@@ -204,14 +208,15 @@ class SandboxGc:
     def _remove_parents_and_checkpoint(self, sandbox: Sandbox) -> None:
         """After a sandbox was deleted, delete its empty parent folders, and the matching part of the checkpoint.
 
-        Normally that part is the checkpoint of this one container (a "run"). If this was the last sandbox of an
-        executor or a framework, the executor's or framework's whole checkpoint is deleted.
+        Normally only the checkpoint of the sandbox's container is deleted (`run_folder`). If the sandbox was the last
+        sandbox of an executor or a framework, the executor's or framework's whole checkpoint is deleted.
         """
         latest = sandbox.path.parent / LATEST_RUN
         if latest.is_symlink() and not latest.exists():
             latest.unlink()
 
-        parents = list(sandbox.path.parents)[:6]  # up to the agent's folder
+        # From the inside out, the parents are `runs`, EXECUTOR, `executors`, FRAMEWORK, `frameworks` and AGENT.
+        parents = list(sandbox.path.parents)[:6]
         _, executor_directory, _, framework_directory, _, agent_directory = parents
         removed = {sandbox.path}
         for folder in parents:
@@ -221,8 +226,8 @@ class SandboxGc:
                 break
             removed.add(folder)
 
-        # The sandbox may date from a time when this agent had another id. The store does not manage the checkpoint of
-        # such an id. That checkpoint is deleted directly, together with the id's last sandbox.
+        # The sandbox may date from a time when this agent had another id. `_store` handles only the checkpoint of the
+        # current id. So the checkpoint of a former id is deleted directly, once the last sandbox of that id is gone.
         meta = self._work_dir / META
         current_agent_id = os.path.basename(os.path.realpath(meta / LATEST))
         if sandbox.agent_id != current_agent_id:
@@ -251,8 +256,8 @@ def _list_sandboxes(work_dir: Path) -> Iterator[Path]:
 async def _empty_sandbox(sandbox: Sandbox) -> None:
     """Delete the content of a sandbox, but not the folder. Raises OSError.
 
-    This is for an agent that has not read its checkpoint yet, and so cannot delete the container's part of it. The
-    empty folder expires later, and the container's checkpoint is deleted then.
+    An agent that has not read its checkpoint yet cannot delete a container's checkpoint. So it leaves the empty folder
+    behind. When that folder expires later, the container's checkpoint is deleted too.
     """
     _refuse_mounts(sandbox.path)
     await asyncio.to_thread(empty_tree, sandbox.path)

@@ -1,8 +1,8 @@
 """Writes the values of a container's secret volumes to files, which are then linked or mounted into the container.
 
 The files are kept outside the sandboxes, so that the agent's file API cannot show them. Their folder is
-`runtime_dir/secrets/AGENT/CONTAINER`, which is normally in memory (/run). If the agent is not root, they are below
-`work_dir/secrets`. The folder of a nested container is inside its parent's folder.
+`runtime_dir/secrets/AGENT/CONTAINER`, which is normally in memory (/run). If the agent is not root, the files are below
+`work_dir/secrets` instead. The folder of a nested container is inside its parent's folder.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ class SecretFiles:
         """Write a file for each secret volume of a container, and return the files' paths by `container_path`.
 
         Normally only `user` can read the files. A Docker image may choose any user, so `for_docker` makes the files
-        readable by everybody. To protect them on the host, only the agent's user can then enter their folder.
+        readable by everybody. Their folder is then closed to all but the agent's user, so that the host's users cannot
+        reach them.
 
         Raises OSError, LookupError and ValueError.
         """
@@ -72,7 +73,8 @@ class SecretFiles:
         if os.path.isdir(folder := self._folder(name)):
             with suppress(OSError):
                 delete_tree(folder)
-                os.rmdir(self._root)  # fails unless that was the last container
+                # This fails, harmlessly, if other containers still have secrets.
+                os.rmdir(self._root)
 
     def remove_others(self, container_ids: Collection[str]) -> None:
         """Remove the secret files of all top-level containers except these."""

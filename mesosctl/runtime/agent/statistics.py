@@ -44,7 +44,8 @@ class SharedUsage:
         if self._reading is None or self._reading.done() or not container_ids.issubset(self._covered):
             self._covered = container_ids
             self._reading = asyncio.create_task(self._read(executors))
-        return await asyncio.shield(self._reading)  # a caller that is cancelled must not cancel it for the others
+        # The reading is shielded, so that cancelling one caller does not cancel the reading for the other callers.
+        return await asyncio.shield(self._reading)
 
     async def _read(self, executors: Sequence[ExecutorRecord]) -> Mapping[str, ResourceStatistics]:
         now = self._clock.now()
@@ -54,7 +55,7 @@ class SharedUsage:
 async def collect_statistics(executors: Sequence[ExecutorRecord], usage: Usage) -> list[ResourceStatistics]:
     """Return the usage and the limits of each executor's container, in the order of `executors`."""
     used = await usage(executors)
-    # `map_in_turns` lets the event loop do other work in between.
+    # `map_in_turns` is like `map`, but lets the event loop do other work between the items.
     return await map_in_turns(lambda executor: _add_limits(executor, used[executor.container_id]), executors)
 
 

@@ -1,11 +1,12 @@
 """Rescues data that a bug in mesosctl before 0.3 has left in a sandbox instead of in a persistent volume.
 
-An agent of such a release did not mount the volume into a Docker task. By mistake, it mounted a directory of the task's
-sandbox. The task's data is "stranded" in that directory: the next task would start with the empty volume, and the
-sandbox would be deleted as garbage.
+The agents of those releases did not mount the volume into a Docker task. By mistake, they mounted a directory of the
+task's sandbox. The task's data is "stranded" in that directory: the next task would start with the empty volume, and
+the sandbox would be deleted as garbage.
 
-So a starting agent moves the directory out of the sandbox to `WORK_DIR/volumes/rescued`, and from there into the place
-of the volume. A running container does not notice, because its mount follows the directory.
+So a starting agent rescues the data with two renames. It moves the directory from the sandbox to
+`WORK_DIR/volumes/rescued`, and then replaces the empty volume by that directory. A running container does not notice,
+because its mount follows the directory.
 
 If the volume is on another file system, the data waits in `volumes/rescued`, and is copied before the volume's next
 task starts. If the volume already has data, the rescued data stays in `volumes/rescued` for an operator to sort out.
@@ -40,7 +41,7 @@ _COPYING = "copying"
 While the marker exists, the volume holds an unfinished copy, which may be overwritten.
 """
 _copy_lock = threading.Lock()
-"""Prevents two copies at once. That could happen because a launch that times out leaves its copying thread running."""
+"""Prevents two copies from running at once. A launch that times out leaves its copying thread running."""
 
 
 class _LastUse(NamedTuple):
@@ -52,7 +53,7 @@ class _LastUse(NamedTuple):
 
 
 def rescue(work_dir: str, state: RecoveredState) -> None:
-    """Move all stranded data out of the sandboxes, and into its volume where a rename can do that.
+    """Move all stranded data out of the sandboxes. If a rename is enough, also move the data into its volume.
 
     `state` is what the agent has read from disk at its start. Errors are only logged, because the agent must start in
     any case.
@@ -92,7 +93,7 @@ def _find_last_uses(state: RecoveredState) -> Iterable[_LastUse]:
         for task in run.tasks
         for volume in filter(is_volume, task.info.resources)
     )
-    # A later use of a volume replaces an earlier one.
+    # The uses are in the order of their launch, so the last use of each volume remains in the dict.
     last_uses = {volume_key(use.volume): use for use in uses if volume_key(use.volume) in existing_keys}
     return last_uses.values()
 
@@ -107,7 +108,8 @@ def _find_stranded_directory(use: _LastUse) -> Path | None:
     if not use.task.statuses:  # the task never started
         return None
 
-    # The volume's path in the container must be a plain name, which is then also a name in the sandbox.
+    # The bug applies only if the volume's `container_path` is a plain name such as `data`. The directory that was
+    # mounted by mistake has the same name in the sandbox.
     name = PurePosixPath(disk.volume.container_path)
     if name.is_absolute() or len(name.parts) != 1 or name.name == "..":
         return None
@@ -118,8 +120,9 @@ def _find_stranded_directory(use: _LastUse) -> Path | None:
     if not (was_mounted and _is_directory(directory) and os.listdir(directory)):
         return None
 
-    # The directory may merely hold files that the agent downloaded before the task started. A task that was started
-    # without the bug cannot see the directory. So the data is stranded only if something was written after the start.
+    # The directory may merely hold files that the agent downloaded before the task started. A task that is not affected
+    # by the bug cannot write to the directory. So the data is stranded only if something was written after the task
+    # started.
     started = use.task.statuses[0].timestamp or 0.0
     return directory if any(changed > started for changed in _list_write_times(directory)) else None
 
@@ -138,8 +141,8 @@ def _list_write_times(directory: Path) -> Iterator[float]:
 def _move_out_of_sandbox(work_dir: str, volume: Resource, directory: Path) -> None:
     """Move a stranded directory to `volumes/rescued`.
 
-    If the volume is empty, the data waits there to become the volume's content. Otherwise the data gets another name,
-    so that it is left for an operator.
+    If the volume is empty, the data gets the path from which it will later be moved into the volume. Otherwise the data
+    gets a different path, where it stays until an operator deals with it.
     """
     Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
     data = _rescued_data_path(work_dir, volume)
@@ -150,7 +153,8 @@ def _move_out_of_sandbox(work_dir: str, volume: Resource, directory: Path) -> No
 
     data.parent.mkdir(exist_ok=True)
     directory.rename(data)
-    if not _is_directory(data):  # the task has just put a link in its place, which must not become the volume
+    # The task may have replaced the directory by a link a moment ago. A link must not become the volume.
+    if not _is_directory(data):
         data.unlink()
         return
     log.warning("Rescued the data of the volume %s from the sandbox %s", persistence_id(volume), directory)
@@ -194,7 +198,8 @@ def _copy_into_volume(work_dir: str, volume: Resource) -> None:
         if result.returncode:
             raise OSError(f"cannot copy the rescued data in {data} to their volume: {result.stderr.strip()}")
 
-    data.rename(data.with_name("copied"))  # a half-deleted directory must never be copied again
+    # Rename the original before deleting it, so that a half-deleted directory is never copied again.
+    data.rename(data.with_name("copied"))
     delete_tree(data.parent)
 
 
@@ -203,7 +208,7 @@ def _rescued_data_path(work_dir: str, volume: Resource) -> Path:
 
 
 def _is_directory(path: Path) -> bool:
-    """Check whether a path is a real directory, and not a link to one."""
+    """Check whether a path is a real directory, and not a link to a directory."""
     try:
         return stat.S_ISDIR(path.lstat().st_mode)
     except OSError:

@@ -4,9 +4,8 @@ The `Agent` in `core.py` decides which changes to make. Each change is checkpoin
 metrics, and sent to the scheduler as a status update. `updates.py` resends an update until the scheduler acknowledges
 it. If the agent creates a status itself, an `Ending` holds the reason and the message.
 
-An executor is "retired" to its framework's history once its container is gone and all updates of its tasks have been
-acknowledged. A framework is retired once it has no executors left. Retired executors and frameworks are called
-"completed".
+To "retire" a record is to move it to a history of completed records. An executor is retired once its container is gone
+and all updates of its tasks have been acknowledged. A framework is retired once it has no executors left.
 """
 
 from __future__ import annotations
@@ -64,8 +63,8 @@ class TaskRegistry:
     def add_or_update_framework(self, info: FrameworkInfo) -> FrameworkRecord:
         """Return the record of a framework, after creating it or updating its info.
 
-        A framework that is being shut down is not updated. A framework that had been retired gets its completed
-        executors back.
+        A framework that is being shut down is not updated. If a retired framework returns, its new record keeps the
+        history of its executors.
         """
         assert info.id is not None
         framework = self.frameworks.get(info.id.value)
@@ -196,7 +195,8 @@ class TaskRegistry:
     ) -> bool:
         """End the tasks that were sent to an executor but never reached it. Returns whether there were any.
 
-        Such a task has no status yet, and is not in `received_ids`, the tasks that the executor says it has received.
+        `received_ids` are the ids of the tasks that the executor says it has received. A task counts as undelivered if
+        it has no status yet and is not among those ids.
         """
         lost = [task for task in executor.launched.values() if not task.statuses and task.id not in received_ids]
         ending = Ending(TaskStatus.Reason.REASON_AGENT_RESTARTED, message)
@@ -250,7 +250,8 @@ class TaskRegistry:
     def retire_framework_if_idle(self, framework: FrameworkRecord) -> None:
         """Retire a framework if it has no executors.
 
-        `mesosctl doctor` and `verify` run test tasks under a framework of their own, which is not kept in the history.
+        `mesosctl doctor` and `verify` run test tasks under a framework of their own. That framework is simply
+        forgotten, and not kept in the history.
         """
         if not framework.executors and framework.id in self.frameworks:
             del self.frameworks[framework.id]
@@ -262,8 +263,9 @@ class TaskRegistry:
                 del self.completed_frameworks[oldest_id]
 
     def _complete_tasks_silently(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """Complete the tasks of a framework that was shut down. No status updates are sent, since nobody waits for
-        them.
+        """Complete the tasks of a framework that was shut down, without sending status updates.
+
+        Nobody would receive the updates.
         """
         ending = Ending(TaskStatus.Reason.REASON_FRAMEWORK_REMOVED, f"Framework {framework.id} removed")
         for task in executor.tasks():
@@ -316,6 +318,6 @@ def _adjust_for_host_shutdown(status: TaskStatus, framework: FrameworkRecord) ->
         return status
 
     message = f"The host is shutting down: {status.message}" if status.message else "The host is shutting down"
-    # Keep an existing reason, because Marathon relies on it. For example, a failed launch tells Marathon that the task
-    # has not touched its volume.
+    # Keep an existing reason, because Marathon relies on it. For example, the reason "launch failed" tells Marathon
+    # that the task has not touched its volume.
     return replace(status, message=message, reason=status.reason or TaskStatus.Reason.REASON_AGENT_DRAINING)

@@ -1,10 +1,10 @@
 """Makes and checks the tokens with which executors authenticate to their agent.
 
-As in Apache Mesos, they are JSON web tokens (RFC 7519) signed with HS256. The claims `fid`, `eid` and `cid` are the ids
-of the framework, the executor and its container. The executor finds its token in the variable
+As in Apache Mesos, the tokens are JSON web tokens (RFC 7519) signed with HS256. The claims `fid`, `eid` and `cid` are
+the ids of the framework, the executor and its container. The executor finds its token in the variable
 `MESOS_EXECUTOR_AUTHENTICATION_TOKEN`.
 
-A token has no expiry time. The agent's request handlers accept it as long as the agent knows its container.
+A token has no expiry time. The agent's request handlers accept a token as long as the agent knows the container `cid`.
 """
 
 from __future__ import annotations

@@ -1,22 +1,22 @@
 """The agent's trash, which keeps the data of destroyed persistent volumes for a while, so that it can be restored.
 
 The trash has one "entry" for each destroyed volume. An entry consists of a small record file and the volume's data. The
-data stays on the disk where the volume was. Mesos has two kinds of additional disks: a PATH disk is a directory that
-several volumes share, and a MOUNT disk is a file system that one volume occupies as a whole.
+data stays on the disk where the volume was. Mesos has two kinds of additional disks. A PATH disk is a directory that
+several volumes share. A MOUNT disk is a file system that one volume occupies as a whole.
 
     WORK_DIR/volumes/trash/ID.STATE     the record; the suffix is the `EntryState`
     DISK/volumes/trash/ID/              the data; DISK is the agent's work directory, or the root of a PATH disk
     MOUNT/.trash-ID/                    the data on a MOUNT disk, where it has to stay inside the volume's directory
 
 Data is only renamed, never copied. The record is written before each step, so that a restarted agent can finish any
-step that a crash has interrupted. After a downgrade, an agent that has no trash yet simply ignores these files.
+step that a crash has interrupted. If mesosctl is downgraded to a release without a trash, these files are ignored.
 
 To restore data, an operator gives the entry a "claim", which is the prefix of a volume's id (its persistence id). If
 the claim is `db#data#`, the next volume on that disk with an id such as `db#data#1` starts with the entry's data. On a
-MOUNT disk that holds trash, a volume can be created only if it matches the claim.
+MOUNT disk that holds trash, a volume can be created only if its id matches the claim.
 
 The trash also serves to import data from another host. The data is first written into a new entry, which only the
-agent's user can reach. When the data is complete, the entry is restored like any other.
+agent's user can reach. When the data is complete, the entry is restored like any other entry.
 
 `volume_keeper.py` decides when each of these steps happens.
 """
@@ -50,10 +50,10 @@ log = logging.getLogger(__name__)
 TRASH = "volumes/trash"
 _INSIDE_PREFIX = ".trash-"
 _RECEIVING_SECONDS = 7 * 86400.0
-"""How long imported data may take to arrive.
+"""How long imported data may take to arrive. After this time, the entry for an import expires.
 
-A completed import moves the volume's old data to the trash. If the agent is configured to keep no trash, that old data
-is nevertheless kept for this long.
+The same time has a second use. A completed import moves the volume's old data to the trash. If the agent is configured
+to keep no trash, that old data is nevertheless kept for this long.
 """
 
 
@@ -63,7 +63,7 @@ class EntryState(StrEnum):
     KEPT = "kept"
     """The data is complete in the trash, and can be restored."""
     RESTORING = "restoring"
-    """The data is being moved back into a volume that is a whole file system, file by file."""
+    """The data is being moved back into a volume on a MOUNT disk, file by file."""
     PURGING = "purging"
     """The entry is being deleted, so its data may be incomplete."""
     RECEIVING = "receiving"
@@ -82,7 +82,10 @@ class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     entries.
     """
     inside: bool = field(name="inside", default=False)
-    """The volume was a whole file system, so the data stays in a hidden folder inside the volume's directory."""
+    """Whether the data stays in a hidden folder inside the volume's directory.
+
+    That is necessary if the volume was a whole file system, such as a MOUNT disk.
+    """
     claim: str = field(name="claim", default="")
     """The prefix of the persistence id of the volume that should get this data. Empty if there is no claim."""
 
@@ -109,9 +112,9 @@ class Entry:
     def inbox(self) -> Path:
         """The directory into which imported data is written.
 
-        The import may give the inbox any owner and mode, so the inbox needs a private parent folder that keeps other
-        users out. Normally the parent is the private folder `trash`. A MOUNT disk has no such folder, so `path` serves
-        as the private parent, and the inbox is a subfolder of `path`.
+        The import may give the inbox any owner and mode. So the inbox must lie in a private folder that keeps other
+        users out. Normally the inbox is `path`, and lies in the private folder `volumes/trash`. A MOUNT disk has no
+        such folder. There, `path` is the private folder, and the inbox is a subfolder of `path`.
         """
         return self.path / self.path.name if self.record.inside else self.path
 
@@ -144,7 +147,10 @@ class Trash:
         self._entries = {entry.id: entry for entry in self._read_entries()}
 
     def list_entries(self, *states: EntryState) -> list[Entry]:
-        """Return the entries in these states, in the order in which to delete them: oldest first, claimed ones last."""
+        """Return the entries in these states, in the order in which to delete them.
+
+        Entries without a claim come before entries with a claim. Within each group, the oldest entry comes first.
+        """
         selected = (entry for entry in list(self._entries.values()) if entry.state in states)
         return sorted(selected, key=lambda entry: (bool(entry.record.claim), entry.record.trashed))
 
@@ -152,7 +158,7 @@ class Trash:
         """Return the entries that may be deleted to free space.
 
         An entry in the state MOVING is normally left out, because its volume may turn out not to be destroyed after
-        all. A stuck entry is included, because its volume is known to be destroyed.
+        all. But an entry with `is_stuck` is included, because its volume is known to be destroyed.
         """
         return [
             entry
@@ -161,7 +167,7 @@ class Trash:
         ]
 
     def is_young(self, entry: Entry) -> bool:
-        """Check whether an entry is so new that the loss of its volume may not have been noticed yet."""
+        """Check whether an entry is so new that operators may not have noticed the loss of its volume yet."""
         return self._now() - entry.record.trashed < YOUNG_TRASH_SECONDS
 
     def record_destruction(self, volume: Resource, retention: float) -> Entry:
@@ -234,7 +240,8 @@ class Trash:
     def claim(self, entry: Entry, prefix: str) -> None:
         """Reserve the entry's data for the next volume on the same disk whose id begins with `prefix`.
 
-        A prefix selects only one entry on each disk, so the same claim is removed from any other entry there.
+        Only one entry on each disk may have a given claim. So the same claim is removed from any other entry on the
+        disk.
         """
         for other in self.list_entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
@@ -245,7 +252,7 @@ class Trash:
         """Return the entry whose data this volume should start with, or None.
 
         The entry must have a matching claim and be on the volume's disk, and the volume must not have data of its own
-        yet. If several match, the longest claim wins.
+        yet. If several entries match, the entry with the longest claim is returned.
         """
         path, disk = volume_path(self._work_dir, volume), disk_root(self._work_dir, volume)
         claimed: list[Entry] = []
@@ -269,7 +276,7 @@ class Trash:
     def find_blocking_entry(self, volume: Resource) -> Entry | None:
         """Return the entry that prevents a new volume from being created, or None.
 
-        An entry prevents that if its data lies in the new volume's directory, and is not claimed for this volume.
+        An entry is in the way if its data lies in the new volume's directory, and is not claimed for this volume.
         """
         path, claimed = volume_path(self._work_dir, volume), self.find_claimed_entry(volume)
         return next(
@@ -277,10 +284,10 @@ class Trash:
         )
 
     def list_occupied_disks(self) -> set[Path]:
-        """Return the MOUNT disks that hold trash, and therefore should not be offered.
+        """Return the MOUNT disks that hold trash, and that the master therefore should not offer to frameworks.
 
-        A disk whose entry has a claim is left out. It must be offered, so that the volume that will get the data can be
-        created on it.
+        A disk whose entry has a claim is left out. Such a disk must be offered, so that a framework can create the
+        volume that will get the data.
         """
         return {entry.disk for entry in self.list_disposable() if entry.record.inside and not entry.record.claim}
 
@@ -310,8 +317,7 @@ class Trash:
     def repair_records(self, existing_volumes: Iterable[Resource]) -> None:
         """Correct the records that an interrupted step has left behind.
 
-        `existing_volumes` are the volumes that exist according to the agent's checkpoint, the state that it keeps on
-        disk.
+        `existing_volumes` are the volumes that exist according to the state that the agent has stored on disk.
         """
         existing_paths = {volume_path(self._work_dir, volume) for volume in existing_volumes}
         for entry in self.list_entries(EntryState.MOVING):
@@ -322,8 +328,8 @@ class Trash:
                 # The data did reach the trash: a restore has moved it out of the volume, to make way for other data.
                 self._change_state(entry, EntryState.KEPT)
             else:
-                # The volume was not destroyed after all. Or an agent of an older release, which knows no trash, has
-                # given the disk to a new volume.
+                # The volume was not destroyed after all. Or an agent of an older release, which has no trash, has given
+                # the disk to a new volume.
                 self.discard_entry(entry)
 
         for entry in self.list_entries(EntryState.KEPT):
@@ -355,9 +361,7 @@ class Trash:
             self._entries.pop(entry.id, None)
 
     def purge(self, entry: Entry) -> None:
-        """Delete an entry with all of its data, including any data that is still in the destroyed volume's
-        directory.
-        """
+        """Delete an entry with all of its data, including any data that is still in the volume's directory."""
         self.mark_for_deletion(entry)
         self.erase(entry)
 

@@ -24,6 +24,8 @@ _AS_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 
 
 class TreeEntry(NamedTuple):
+    """A file or a directory that `walk_tree` has found."""
+
     parent: int
     """A descriptor of the entry's directory, for `dir_fd`. It is valid only until the walk continues."""
     name: str
@@ -48,8 +50,8 @@ class _Level:
 def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Collection[str] = ()) -> Iterator[TreeEntry]:
     """Yield everything below `root`, each directory after its contents.
 
-    `skip` has the names of direct children of `root` to leave out. Mount points are left out too, and so are entries
-    that vanish during the walk. `on_error` is called for any other entry that cannot be read.
+    Three kinds of entries are left out: the direct children of `root` that are named in `skip`, mount points, and
+    entries that vanish during the walk. `on_error` is called for any other entry that cannot be read.
 
     Raises OSError if `root` cannot be read, or if a directory is moved while the walk is inside that directory.
     """

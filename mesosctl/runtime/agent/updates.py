@@ -22,7 +22,8 @@ RETRY_LAST_SECONDS = 600.0
 Forward = Callable[[FrameworkID, TaskStatus, TaskStatus], None]
 """Sends an update to the master.
 
-The arguments are the framework's id, the update to send, and the task's newest update, which gives its current state.
+The arguments are the framework's id, the update to send, and the task's newest update. The master takes the task's
+current state from the newest update.
 """
 Key = tuple[str, str]
 """A framework id and a task id."""
@@ -30,7 +31,7 @@ Key = tuple[str, str]
 
 @dataclass
 class _Stream:
-    """The updates of one task. `waiting` holds those that are not acknowledged yet, oldest first."""
+    """The updates of one task. `waiting` holds the unacknowledged updates, oldest first."""
 
     framework_id: FrameworkID
     waiting: deque[TaskStatus] = field(default_factory=deque)
@@ -52,15 +53,14 @@ class StatusUpdates:
         self._paused = True
 
     def is_new(self, framework_id: FrameworkID, status: TaskStatus) -> bool:
-        """Return False if an update is a duplicate, or if its task has already had a terminal update. Otherwise
-        True.
-        """
+        """Check that an update is not a duplicate, and that its task has not had a terminal update yet."""
         stream = self._streams.get((framework_id.value, status.task_id.value))
         return stream is None or not (stream.ended or status.uuid in stream.seen)
 
     def add(self, framework_id: FrameworkID, status: TaskStatus) -> bool:
-        """Queue an update for sending. Its `uuid` must be set. Returns False, and drops the update, if it is not
-        new.
+        """Queue an update for sending. The update's `uuid` must be set.
+
+        If `is_new` rejects the update, the update is dropped and the result is False.
         """
         assert status.uuid is not None
         if not self.is_new(framework_id, status):
@@ -93,7 +93,7 @@ class StatusUpdates:
         return stream is not None and bool(stream.waiting) and stream.waiting[0].uuid == uuid
 
     def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> TaskStatus | None:
-        """Remove an acknowledged update and return it. The task's next update is sent.
+        """Remove an acknowledged update and return it. Then send the task's next update.
 
         Returns None, and does nothing, if the task is not waiting for this acknowledgement. That happens when a
         duplicate acknowledgement arrives late.

@@ -1,7 +1,7 @@
 """Builds the JSON of an agent's `/state`, `/containers` and `/monitor/statistics`, and its metrics.
 
-The field names are those that Apache Mesos uses in these endpoints. The HTTP handlers in `endpoints.py` call these
-functions. A function whose name ends in `_view` returns one part of a response.
+The field names are the same as in Apache Mesos. The HTTP handlers in `endpoints.py` call these functions. A function
+whose name ends in `_view` returns one part of a response.
 
 `LazyList(view, items)` stands for a long list. It calls `view` on each item only while the response is being written,
 so that a large response does not block the agent.
