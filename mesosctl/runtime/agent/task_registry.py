@@ -221,14 +221,14 @@ class TaskRegistry:
 
         If that update was the task's terminal status, the task is completed, and its executor may be retired.
         """
-        owners = self.find_task(framework_id, task_id)
-        if owners and self.updates.is_awaiting_acknowledgement(framework_id, task_id, status_uuid):
-            self._checkpoint.append_acknowledgement(*owners, task_id.value, status_uuid)
+        framework_and_executor = self.find_task(framework_id, task_id)
+        if framework_and_executor and self.updates.is_awaiting_acknowledgement(framework_id, task_id, status_uuid):
+            self._checkpoint.append_acknowledgement(*framework_and_executor, task_id.value, status_uuid)
         status = self.updates.acknowledge(framework_id, task_id, status_uuid)
-        if status is None or status.state not in TERMINAL or owners is None:
+        if status is None or status.state not in TERMINAL or framework_and_executor is None:
             return
 
-        framework, executor = owners
+        framework, executor = framework_and_executor
         executor.completed.append(executor.terminated.pop(task_id.value))
         self.retire_if_done(framework, executor)
 
