@@ -43,7 +43,7 @@ MESSAGE_TAIL_LINES = 6
 def show_summary(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
     """Print the summary as text, or as a JSON or YAML document if --output asks for that.
 
-    With `with_text=False`, only the document is ever printed.
+    `with_text=False` suppresses the text form. A requested document is still printed.
     """
     # If standard output is a closed pipe, go on, so that the exit code still reports the result.
     with suppress(BrokenPipeError):
@@ -59,7 +59,10 @@ def show_text(report: Report) -> None:
 
 
 def show_failures_and_notes(report: Report) -> None:
-    """Print the failed hosts and the notes of a dry run. This follows the list of pending changes, which omits them."""
+    """Print the failed hosts and the notes of a dry run.
+
+    The caller has just printed the pending changes, and that list includes neither failures nor notes.
+    """
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _format_headline(report), *_format_failures_briefly(report, width)] if report.failures else []
     for line in [*failures, *_format_notes(report, width)]:
@@ -117,7 +120,7 @@ def _build_host_document(host: HostReport) -> dict[str, Any]:
 
 
 def format_summary(report: Report, width: int, height: int) -> list[str]:
-    """Return the summary as at most `height` - 1 lines.
+    """Return the summary as at most `height` - 1 lines, which leaves a line for the shell's prompt.
 
     If the full text is too long, the failures are reduced to one line for each cause, and the table of counts moves to
     the end. Whatever still does not fit is cut off.

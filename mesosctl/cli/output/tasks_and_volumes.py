@@ -2,11 +2,12 @@
 
 Commands such as `mesosctl app destroy`, `remove` and `reset` print these lists before they ask for confirmation.
 
-When a volume is destroyed, its agent keeps the data in a trash for a while. Such a trashed volume is also called a
-trash entry, and `volume.entry` is the id of that entry. A volume that has not been destroyed is "live", and its `entry`
-is "".
+When a volume is destroyed, its agent keeps the data in a trash folder for a while. Such a trashed volume is also called
+a trash entry, and `volume.entry` is its id in the trash. A volume that has not been destroyed is "live", and its
+`entry` is "".
 
-Most functions take a `Holdings` for each agent, which lists the agent's tasks, live volumes and trashed volumes.
+Several functions take one `Holdings` object for each agent. That object lists the agent's tasks, live volumes and
+trashed volumes.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ def format_released_volumes(holdings: Sequence[Holdings]) -> Iterator[str]:
 def _describe_released_fate(volume: StoredVolume, retention: float) -> str:
     """Return a phrase that says what will happen to the volume of a destroyed app.
 
-    `retention` is the number of seconds for which the agent keeps data in its trash. It is 0 if the agent has no trash.
+    `retention` is the number of seconds for which the agent keeps data in its trash, or 0 if the agent has no trash.
     """
     if volume.empty:
         return "is empty, and will be deleted"
@@ -72,10 +73,11 @@ def _describe_released_fate(volume: StoredVolume, retention: float) -> str:
 
 
 def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
-    """Return a phrase that says whether a volume's data will go to the trash. They will not if the disk is too full.
+    """Return a phrase that says whether a volume's data will go to the trash, or the disk is too full for that.
 
-    `how_long` is a suffix such as " for 7 days". An operation such as an import writes new data to the same disk.
-    `incoming_bytes` is the size of the new data, or None if that size is unknown.
+    `how_long` is a suffix such as " for 7 days". Some operations, such as an import, also write new data to the same
+    disk, which leaves less room for the trash. `incoming_bytes` is the size of the new data, or None if that size is
+    unknown.
     """
     if volume.trash_keeps(incoming_bytes):
         # `trash_caveat` adds a warning if the disk will be nearly full.
@@ -89,7 +91,10 @@ def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_by
 
 
 def format_endangered_entry(endangered: EndangeredEntry) -> str:
-    """Return the warning that a trashed volume may be deleted to make room for new data, with advice on saving it."""
+    """Return the warning that a trashed volume may be deleted to make room for new data, with advice on saving it.
+
+    Here `endangered.entry` is the trashed volume itself, and not its id.
+    """
     condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
     fate = f"may be deleted to make room for the new data{condition}"
     # `way_out` names the commands that export the volume and that free its space.

@@ -21,7 +21,7 @@ ERASE_LINE = "\r\x1b[K"
 
 @contextmanager
 def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
-    """Provide a callback that takes the number of bytes transferred so far, and prints it to standard error.
+    """Provide a callback that prints the progress to standard error. It takes the number of bytes transferred so far.
 
     `expected` is the estimated total in bytes, if known. On a terminal, a single line is redrawn, and is erased at the
     end of the `with` block. Otherwise a new line is printed every `LINE_SECONDS`.
@@ -51,9 +51,9 @@ def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callabl
 def describe_pause_length(copies_locally: bool) -> str:
     """Return a phrase that says for how long an app's instance will be stopped while its volume is read.
 
-    With `copies_locally`, the volume is first copied on its own host. The instance can then start again, and the copy
-    is transferred. But the disk may lack room for the copy, and that is not known until just before copying. So the
-    phrase mentions both outcomes.
+    With `copies_locally`, the volume is first copied on its own host, so that the instance can start again while the
+    copy is transferred. But the disk may lack room for the copy, and mesosctl only finds out just before copying. So
+    the phrase mentions both possibilities.
     """
     if copies_locally:
         return "for a copy on its host (for the whole transfer if the disk lacks room)"

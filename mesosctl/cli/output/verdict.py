@@ -30,7 +30,7 @@ accept_mistake_option = click.option(
 
 
 def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
-    """Print the consequences for one app, pod or job. They are indented, because the caller has printed a heading."""
+    """Print the consequences for one app, pod or job, indented below the heading that the caller has printed."""
     for consequences in verdict.consequences:
         if consequences.id == id:
             for line, colour in _describe_consequences(consequences, "would" if dry_run else "will"):
@@ -69,8 +69,8 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
     # `names` are the app's DNS names, and `vips` are the names of its virtual IP addresses.
     for name in (*consequences.names.lost, *consequences.vips.lost):
         yield f"{name} {will} no longer resolve", "red"
-    # `action` is the kind of change, such as "destroy". When an app is destroyed, the command lists its volumes
-    # separately.
+    # `action` is the kind of change. Skip the volumes of an app that is destroyed, because the command already lists
+    # them elsewhere.
     if consequences.action != "destroy":
         for volume in consequences.volumes.lost:
             yield f"the volume {volume} {will} be released, with its data", "red"

@@ -51,12 +51,13 @@ def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> It
         name: build.release if builds_per_version[build.version] > 1 else build.version
         for name, build in builds.items()
     }
+    # The "bundled runtime" is mesosctl's own implementation of Mesos, as opposed to Apache's.
     if versions and cluster.mesos_kind is MesosKind.BUNDLED:
         yield f"Version of Mesos: bundled runtime {versions_text(versions)} (Mesos 1.x API)"
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
 
-    # `host.standings` has the reports that the host's services give about themselves, by role.
+    # `host.standings` has what each of the host's services reports about itself, keyed by role.
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
     zookeeper_versions = {
         name: server.version
@@ -70,8 +71,8 @@ def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> It
 def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
     """Yield the lines about an open upgrade, if any.
 
-    An upgrade is open if it is unfinished, or if it is complete but the operator has neither finalized it nor rolled it
-    back.
+    An upgrade is open while it is unfinished. A complete upgrade also stays open until the operator either makes it
+    permanent (`--finalize`) or rolls it back.
     """
     if unfinished := unfinished_upgrade.find_problems(hosts):
         yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
@@ -94,8 +95,8 @@ def format_upgrade_changes(
     has the current status of each host, by host name. `packages` has the installed and the wanted versions of each
     host's OS packages, also by host name.
     """
-    # On each host, the symbolic link `CURRENT` points to the active release, so the link's new target is the new
-    # release. Removing the hash from a release gives its version.
+    # On each host, the symbolic link `CURRENT` points to the active release. So if the plan changes that link, the
+    # link's new target is the new release. Removing the hash from a release gives its version.
     new_releases = _find_pending_subjects(plan, f"link {CURRENT}")
     builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new_releases.items()}
     yield from _format_mesos_change(statuses, builds)
@@ -130,7 +131,8 @@ def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) 
     yield from _format_zookeeper_change(statuses, former.zookeepers)
     yield from _format_package_changes(former.packages)
 
-    # `wanted` is empty if the package sources no longer have the previous version. Only one such package is reported.
+    # A package's `wanted` version is empty if the package sources no longer have the previous version. Only the first
+    # such package is reported.
     unavailable = {
         name: package for name, host in former.packages.items() for package in host.versions if not package.wanted
     }
@@ -140,9 +142,10 @@ def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) 
 
 
 def _find_pending_subjects(plan: Report, resource: str) -> dict[str, str]:
-    """Find the hosts on which the plan changes `resource`, and map each host to the `subject` of its result.
+    """Return the hosts on which the plan will change `resource`, each with the `subject` of that change.
 
-    If the resource is a link, the subject is the link's new target. For an archive, only the hosts are of interest.
+    `resource` is a label such as `link PATH` or `archive PATH`. For a link, the subject is the link's new target. For
+    an archive, the caller uses only the host names.
     """
     pending = ((name, result) for name, result in plan.results() if result.status is Status.PENDING)
     return {name: result.subject for name, result in pending if result.resource == resource}
@@ -194,6 +197,7 @@ def _format_package_changes(packages: Versions) -> Iterator[str]:
     for name, hosts in changes.items():
         old = {host: package.installed for host, package in hosts.items()}
         new = {host: package.wanted for host, package in hosts.items()}
+        # `PACKAGE` is the name of ZooKeeper's OS package.
         yield _format_change("ZooKeeper" if name == PACKAGE else name, old, new)
 
 

@@ -2,8 +2,8 @@
 
 The input is a `Departure`, which is the plan for removing the host. `plan.holdings` lists the volumes that the host's
 agent has now. Each volume either moves to another agent (`plan.volumes.moves`), stays on the removed host's disk
-(`plan.kept`), or is deleted. Unless its volume moves, an app loses access to its data, and is listed in
-`plan.volumes.losses`.
+(`plan.kept`), or is deleted. If a volume does not move, its app loses access to the data. `plan.volumes.losses` lists
+these cases.
 
 The functions return lines of text, or fields of the command's JSON output.
 """
@@ -41,8 +41,8 @@ def format_volume_plan(plan: Departure) -> Iterator[str]:
     if plan.kept:
         yield "    to have such data in a file, first run: mesosctl volume export APP FILE"
         yield "    to delete all volumes of the host instead, and move none, add --delete-volumes"
-    # `force` means that the operator has declared the host permanently lost. Its volumes are then lost too, with the
-    # cause REQUESTED.
+    # With --force, the operator has declared the host permanently lost. Giving up its volumes is then a loss that the
+    # operator has `REQUESTED`. Only a backup can bring the data back.
     if plan.force and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
         yield from _format_restore_advice(sorted(plan.volumes.lost_apps))
 

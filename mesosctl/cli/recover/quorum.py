@@ -1,12 +1,13 @@
 """The command `mesosctl recover quorum`, which makes ZooKeeper work again after most of its servers lost their data.
 
-The servers that still have data are the "survivors". If the user lists hosts that are lost for good, `RecoverQuorum`
-rebuilds ZooKeeper from the survivors, without those hosts. If the user lists no hosts, the other servers were only
-reinstalled or emptied, and `RefillServers` gives them a copy of the survivors' data.
+The servers that still have data are the "survivors". There are two ways to recover. If the user lists hosts that are
+lost for good, `RecoverQuorum` rebuilds ZooKeeper from the survivors, without the listed hosts. Listing no hosts means
+that the other servers were only reinstalled or emptied. `RefillServers` then gives those servers a copy of the
+survivors' data.
 
-Those two classes do the work. The two view classes here only print the plans and the results. In both kinds of plan,
-`newest` is the survivor with the newest data. `losses` are the tasks and volumes that are missing from its data, so
-Marathon will kill or release them.
+The two view classes here only print the plans and the results. In both kinds of plan, `newest` is the survivor with the
+newest data. Even that data may lack recent tasks and volumes. Marathon will kill those tasks and release those volumes,
+and the plan lists them as `losses`.
 """
 
 from __future__ import annotations
@@ -64,7 +65,8 @@ def quorum(
     if not hosts:
         return session.perform(RefillServers(), RefillView(session), yes=yes, dry_run=dry_run, accepted=accept)
 
-    # If the hosts are not valid, this adds the given fields to the error in the JSON output.
+    # The constructor raises an error if the hosts are not valid. `reporting_errors` adds the given fields to that error
+    # in the JSON output.
     with reporting_errors(lambda: {"cluster": session.cluster.name, "lost_hosts": list(hosts)}):
         operation = RecoverQuorum(session.cluster, hosts)
     return session.perform(operation, RebuildView(session, hosts), yes=yes, dry_run=dry_run, accepted=accept)
@@ -93,8 +95,8 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         server_count = len(plan.after.with_role(Role.ZOOKEEPER))
         echo(f"\nZooKeeper has a quorum again, with {plural(server_count, 'server')}. Next: mesosctl status")
         if server_count < 3:
-            # A new server needs a ZooKeeper id that was never used. The advice about ids is left out if the inventory
-            # only lists addresses by role (`masters`, `agents` …), because mesosctl then assigns the ids.
+            # A new server needs a ZooKeeper id that was never used. If the inventory only lists addresses by role
+            # (`masters`, `agents` …), mesosctl assigns the ids itself, and the user needs no advice about them.
             highest_used_id = learned.next_zookeeper_id(self.cluster) - 1
             id_advice = (
                 "" if self.cluster.origins.has_role_lists else f", each with a zookeeper_id above {highest_used_id}"
@@ -127,6 +129,7 @@ class RefillView(ClusterView[Refill, Outcome]):
     """Shows the plan and the result of copying the survivors' data to emptied ZooKeeper servers."""
 
     needs_operator = True
+    """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: Refill, *, dry_run: bool) -> None:
         show_list(f"{self.cluster.name} will regain its quorum:", _describe_refill(plan))
@@ -152,8 +155,8 @@ class RefillView(ClusterView[Refill, Outcome]):
 def _describe_refill(plan: Refill) -> Iterator[str]:
     """Yield the lines that say which servers will copy whose data, and what will be lost.
 
-    `plan.servers.empty` are the servers without data. `needed` are as many of those as must start to form a quorum.
-    `silent` are the servers that cannot be reached.
+    In `plan.servers`, `empty` lists the servers without data, and `silent` lists the unreachable servers. `needed`
+    lists just enough of the empty servers to form a quorum with the survivors.
     """
     yield (
         f"ZooKeeper will be set up on {host_list(plan.servers.needed, 60)}, and copy the data of {plan.newest} (last "

@@ -1,8 +1,8 @@
 """The command `mesosctl recover secrets`, for an operator who has lost the local copy of a cluster's secrets.
 
-A secured cluster has passwords and TLS certificates, which are stored on the hosts and in a file on the operator's
-machine. `RecoverSecrets` reads them back from the hosts, and then replaces them all with new ones. This module only
-defines the command, and prints its plan and its result.
+A secured cluster has passwords and TLS certificates. These secrets are stored on the hosts, and in a file on the
+operator's machine. `RecoverSecrets` reads the secrets back from the hosts, and then replaces all of them with new ones.
+This module only defines the command, and prints the plan and the result.
 """
 
 from __future__ import annotations
@@ -73,16 +73,16 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, SecureOutcome]):
                 )
             return
 
-        # `recovered` has the secrets that were read from the hosts. It is None if an earlier attempt has already stored
-        # them.
+        # `plan.recovered` has the secrets that were read from the hosts. It is None if an earlier attempt has already
+        # stored the secrets on this machine.
         if plan.recovered:
             hosts = plan.recovered.hosts
             echo(
                 f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.",
                 wrap=True,
             )
-        # `replaces` means that this machine has a secrets file with other secrets than the cluster's. That file is kept
-        # as a backup.
+        # `plan.replaces` means that this machine already has a secrets file, but with secrets that the cluster does not
+        # use. That file is kept as a backup.
         if plan.replaces:
             echo(
                 f"That file currently has different ones. They will be kept as {path.name}{REPLACED_VAULT_SUFFIX}.",

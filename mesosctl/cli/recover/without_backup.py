@@ -1,8 +1,8 @@
 """The command `mesosctl recover without-backup`, for a cluster whose ZooKeeper data are lost and have no backup.
 
 `WithoutBackup` restarts the cluster with a Marathon that has no apps. The tasks that were started before the loss keep
-running unmanaged. The user can later run the command again with `--end-tasks` to stop them. This module only defines
-the command, and prints its plan and the next step.
+running, but Marathon no longer manages them. The user can later run the command again with `--end-tasks` to stop those
+tasks. This module only defines the command, and prints the plan and the next step.
 """
 
 from __future__ import annotations
