@@ -59,9 +59,10 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
     cluster, facts = survey.cluster, survey.ensembles
     if split := list(zookeeper_split.find_refusals(cluster, facts)):
         # A server has split off from the ensemble, and runs on its own. The rules below would mistake that server for
-        # the ensemble, and advise the operator to let the other servers join it.
+        # the real ensemble, and would wrongly advise adding the other servers to it.
         return split
-    # A reset may have kept the data of some servers. New, empty servers could outvote them, and the data would be lost.
+    # `mesosctl reset` may have kept the data of some servers. New, empty servers could outvote the servers with data,
+    # and the data would be lost.
     if data_loss := list(zookeeper_members.check_data_kept_by_reset(cluster, facts, survey.facts)):
         return data_loss
 
@@ -75,16 +76,16 @@ def _check_ownership(survey: SurveyedRun) -> Iterable[Problem]:
     """Return the refusals about files, directories and ports that belong to other programs.
 
     The operator can override these refusals with `--accept`. But ZooKeeper's checks may refuse the same conflict and
-    allow no override. Their refusals are passed in, so that no useless `--accept` is suggested.
+    allow no override. `ownership` gets ZooKeeper's refusals, so that it does not suggest a useless `--accept`.
     """
     return ownership.find_refusals(survey.facts, zookeeper.find_refusals(survey.cluster, survey.facts))
 
 
 def _check_first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
-    """Refuse to generate new secrets for a cluster if no server could be reached to tell whether it already has
-    secrets.
+    """Refuse to generate a cluster's first secrets if no server has answered.
 
-    The check is skipped for a run that has not tried to reach the servers.
+    Only a server could tell whether the cluster already has secrets. The check is skipped for a run that has not tried
+    to reach the servers.
     """
     servers_were_asked = survey.servers is not None
     if not (survey.facts and servers_were_asked):
@@ -106,7 +107,7 @@ def _check_remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _make_component_check(component: Component) -> SafetyCheck:
-    """Return a check that asks a component for its own refusals, on each host of the run that has answered."""
+    """Return a check that calls a component's own `refusals` function for each host of the run that has answered."""
 
     def find(survey: SurveyedRun) -> Iterator[Problem]:
         for host in survey.hosts:
@@ -195,10 +196,10 @@ def run_checks(checks: Iterable[SafetyCheck], survey: SurveyedRun) -> list[Probl
 def find_refusals(
     cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None, *, in_steps: bool = False
 ) -> list[Problem]:
-    """Return the refusals that `bootstrap` would meet. This is for commands that only report them, such as `doctor`.
+    """Return the refusals that `bootstrap` would report. This is for read-only commands such as `doctor`.
 
-    `servers` has the facts of the servers that are not in `facts`. `in_steps` means that ZooKeeper servers would be
-    added or removed one at a time.
+    `servers` has the facts of the ZooKeeper, master and Marathon hosts that are not in `facts`. `in_steps` means that
+    ZooKeeper servers would be added or removed one at a time.
 
     A check is skipped if it `needs` facts that were not gathered. For example, `doctor` does not simulate the
     installation of packages.

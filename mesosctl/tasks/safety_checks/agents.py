@@ -1,11 +1,12 @@
 """Refuses changes to Mesos agents that would kill their tasks or lose persistent volumes.
 
 After a restart, an agent finds its tasks through the checkpoints in its work_dir. An executor finds its agent by
-address, and keeps the settings that it was started with. Some changes of the agent's flags break these links.
+address, and keeps the settings that it was started with. So after certain changes of the agent's flags, the agent and
+its executors can no longer find each other.
 
 The checks compare the flags that an agent has now with the flags that the inventory would give it. The present flags
-are in `facts`, which the agent's host has reported. Each objection is a `Problem`, called a refusal. If a refusal has
-`may_be_accepted`, the operator can override it with `--accept`.
+are in `facts`, which the agent's host has reported. Each reason to stop is a `Problem`, called a refusal. If a refusal
+has `may_be_accepted`, the operator can override it with `--accept`.
 """
 
 from __future__ import annotations
@@ -66,8 +67,9 @@ ROLE_REMOVED = AgentChange(
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield all refusals about agents. An `AgentChange` is refused only if the agents really have tasks or volumes to
-    lose.
+    """Yield all refusals about agents.
+
+    An `AgentChange` is refused only if the affected agents really have tasks or volumes to lose.
     """
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in facts)
     yield from merge_problems(
@@ -131,8 +133,9 @@ def _refuse_renamed_agent(cluster: Cluster, host: Host, reconfiguration: Reconfi
 
 
 def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
-    """Return the data disks that are in use, but that the new `flags` leave out or give another type (PATH or
-    MOUNT).
+    """Return the data disks that are in use, but that the new `flags` would drop.
+
+    Changing a disk's type between PATH and MOUNT counts as dropping the disk.
     """
     assert facts.mesos.agent is not None
     current_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
@@ -159,8 +162,9 @@ def _add_policy_advice(cluster: Cluster, reconfiguration: Reconfiguration, fix: 
 
 
 def _group_hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
-    """Return each change that threatens tasks, with the names of the affected hosts. Agents that never ran are
-    skipped.
+    """Return each change that threatens tasks, with the names of the affected hosts.
+
+    Agents that have never run are skipped.
     """
     groups: dict[AgentChange, list[str]] = {}
     for host in cluster.hosts:
@@ -177,7 +181,7 @@ def _group_hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict
 
 
 def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
-    """Return a sentence about the tasks that a change would cost, and a sentence about the volumes.
+    """Return a sentence about the tasks that a change would kill, and a sentence about the volumes that it would lose.
 
     Either sentence is left out if nothing of that kind would be lost.
     """
@@ -194,7 +198,8 @@ def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]
 def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange]:
     """Yield the changes to an agent's flags that running tasks would not survive.
 
-    They concern the work_dir, the settings that connect the agent with its containers, TLS, and authentication.
+    The function checks four things: the work_dir, the flags that let the agent find its containers, TLS, and
+    authentication.
     """
     assert facts.mesos.agent is not None
     before, after = facts.mesos.agent.flags, agent_flags(cluster, host)
@@ -226,7 +231,8 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
     requires_login_before, requires_login_after = (
         is_on(flags, "authenticate_http_readwrite") for flags in (before, after)
     )
-    # If the agent already had a `jwt_secret_key`, it has given every executor a token, even without requiring tokens.
+    # Requiring tokens from executors is harmless if the agent already had a `jwt_secret_key`. Such an agent has given
+    # every executor a token, although it did not require tokens.
     if _is_turned_on(before, after, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange(
             "agent-authentication", "executors will need a token, and the running ones have none", ACCEPT_LATER_ADVICE
@@ -285,12 +291,15 @@ def _is_turned_on(before: Mapping[str, str], after: Mapping[str, str], flag: str
 
 
 def _find_container_changes(host: Host, facts: Facts, after: Mapping[str, str]) -> Iterator[AgentChange]:
-    """Yield a change if new flags would cut the agent off from its running containers. The change lists those flags."""
+    """Yield an `AgentChange` that lists the new flags which would cut the agent off from its running containers.
+
+    Nothing is yielded if there are no such flags.
+    """
     assert facts.mesos.agent is not None
     runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
-    # A new address normally cuts off the executors. But if the host no longer has the old address, they are already cut
-    # off. The new address is then allowed, because the agent cannot even be drained until it uses that address. This
-    # applies only if mesosctl has found the host's address itself (`host.place`), and not if the inventory lists it.
+    # A new address normally cuts off the executors. But if the host no longer has the old address, the executors are
+    # already cut off. The new address is then allowed, because the agent cannot even be drained until it uses the new
+    # address. This exception applies only if mesosctl has found the host's address itself (`host.place` is set).
     has_lost_old_address = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []
@@ -315,5 +324,5 @@ def _find_container_changes(host: Host, facts: Facts, after: Mapping[str, str]) 
 
 
 def _parse_names(flags: Mapping[str, str], flag: str) -> set[str]:
-    """Return the names in a comma-separated flag. The default is "mesos", as for `containerizers`."""
+    """Return the names in a comma-separated flag. A missing flag counts as "mesos", the default of `containerizers`."""
     return {name.strip() for name in flags.get(flag, "mesos").split(",") if name.strip()}

@@ -2,14 +2,12 @@
 
 "This machine" is the machine that runs mesosctl. Several machines may manage one secured cluster. Each has a *vault*
 with the CA and the cluster's passwords. A vault may be out of date, or may lack the CA's private key (`vault.signer` is
-then None). The checks keep such a machine from installing the wrong secrets.
+then None). The checks keep such a machine from installing the wrong secrets. They yield `Problem`s, which stop the run
+unless they are warnings. A *server* is a host with ZooKeeper or a Mesos master.
 
-The checks yield `Problem`s, which stop the run unless they are warnings. `OBTAIN_SECRETS_ADVICE` and
-`OBTAIN_CA_KEY_ADVICE` are advice on how to get the secrets or the key from another machine.
-
-A *rotation* replaces the CA and the passwords in three steps: the hosts first trust the new CA too, then use it, and
-finally drop the old CA. Meanwhile the vault has two *generations* of secrets. In every list of CAs or generations, the
-first item is in use. `vault.retired` has the fingerprints of the CAs that rotations have replaced.
+A *rotation* replaces the CA and the passwords in three steps. The hosts first trust the new CA too, then use the new
+CA, and finally drop the old CA. Meanwhile the vault has two *generations* of secrets. In every list of CAs or
+generations, the first item is in use. `vault.retired` has the fingerprints of the CAs that rotations have replaced.
 """
 
 from __future__ import annotations
@@ -43,7 +41,7 @@ TrustedCasByHost = Mapping[str, Sequence[Authority]]
 
 
 def find_refusals(cluster: Cluster, trusted: TrustedCasByHost) -> Iterator[Problem]:
-    """Refuse a run if this machine is out of date. If it is current, refuse the hosts that use a CA unknown to it."""
+    """Refuse the run if this machine is out of date. Otherwise refuse the hosts whose CA this machine does not know."""
     if refusal := check_machine_is_current(cluster, trusted):
         yield refusal
     elif vault := cluster.vault:
@@ -62,10 +60,10 @@ def find_refusals(cluster: Cluster, trusted: TrustedCasByHost) -> Iterator[Probl
 
 
 def find_hosts_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
-    """Return the hosts that still use a CA which a rotation has replaced, for example after a restore from a snapshot.
+    """Return the hosts that still use a retired CA, for example because they were restored from a snapshot.
 
-    The result is empty if no server uses a current CA. In that case the hosts are not behind: this machine's vault does
-    not match the cluster.
+    The result is empty if no server uses a current CA. In that case the hosts are not at fault. Rather, this machine's
+    vault does not match the cluster.
     """
     retired = cluster.vault.retired if cluster.vault else ()
     in_use = {name: host.identity.authorities[0] for name, host in facts.items() if host.identity.authorities}
@@ -109,14 +107,13 @@ def check_machine_is_current(cluster: Cluster, trusted: TrustedCasByHost) -> Pro
 def _check_vault_is_current(
     cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: TrustedCasByHost
 ) -> Problem | None:
-    """Return a refusal if this machine's vault is missing, is outdated, or belongs to another cluster. Else return
-    None.
+    """Return a refusal if this machine's vault is missing, outdated or from another cluster, and otherwise None.
 
-    The cluster's CAs are the CAs that its servers trust. Only if no server trusts any CA are the other hosts used
-    instead.
+    `own_cas` are this machine's CAs. They are compared with the cluster's CAs, which are the CAs that the servers
+    trust. If no server trusts any CA, the other hosts' CAs are used instead.
 
-    The vault is current if two conditions hold. It must share a CA with the cluster. And no host that shares a CA with
-    the vault may be further along in a rotation than the vault.
+    The vault is current if two conditions hold. First, it must share a CA with the cluster. Second, no host that shares
+    a CA with the vault may be further along in a rotation than the vault.
     """
     server_cas = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
     cluster_ca_lists = server_cas or list(trusted.values())
@@ -125,8 +122,9 @@ def _check_vault_is_current(
     related_ca_lists = [host_cas for host_cas in trusted.values() if own_cas.intersection(host_cas)]
 
     if any(_is_current(vault, host_cas) for host_cas in cluster_ca_lists):
-        # A host may have been restored from a snapshot that was taken during an earlier rotation. It still trusts a
-        # retired CA, so it is behind this machine and not ahead. Ignore such a host.
+        # The vault matches the cluster, but a single host may have been restored from a snapshot that was taken during
+        # an earlier rotation. That host still trusts a retired CA, so it is behind the vault and not ahead. Ignore such
+        # a host.
         related_ca_lists = [
             host_cas for host_cas in related_ca_lists if not any(ca.fingerprint in vault.retired for ca in host_cas)
         ]
@@ -200,8 +198,8 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
     if not vault or vault.signer:
         return ()
 
-    # Only certificates that are installed on a host count here. `vault.hosts` has the existing certificates, by the
-    # name of their holder.
+    # Only certificates that belong on a host count here. `vault.hosts` has the existing certificates, by the name of
+    # the host or service that holds each.
     needed_certificates = (
         needed
         for needed in list_needed_certificates(cluster, cluster.settings(Ingress).domains)
@@ -229,8 +227,8 @@ def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:
 def has_secrets(cluster: Cluster) -> bool:
     """Return whether this machine has stored secrets.
 
-    `cluster.vault` does not tell. On a machine without stored secrets, a fresh vault is generated when the inventory is
-    read.
+    Testing `cluster.vault` would not work. If a machine has no stored secrets, reading the inventory generates a fresh
+    vault.
     """
     return ClusterState(cluster.state_dir).secrets.exists()
 
@@ -244,11 +242,11 @@ def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
     if vault.authorities[0] not in theirs:
         return False
 
-    # At the start of a rotation the old CA is still in use, and the host may not know the new one yet.
+    # At the start of a rotation the old CA is still in use, and the host may not know the new CA yet.
     if vault.generations[0] is not vault.newest:
         return theirs <= ours
 
-    # At the end of a rotation the vault has only the new CA, and the host may still trust the old one too.
+    # At the end of a rotation the vault has only the new CA, and the host may still trust the old CA too.
     return theirs == ours or (len(ours) == 1 and vault.rotating)
 
 

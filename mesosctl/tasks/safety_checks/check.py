@@ -1,8 +1,8 @@
-"""The types with which safety checks are declared. The table of all checks is in this package's `__init__.py`.
+"""The types for declaring safety checks. The table of all checks is in this package's `__init__.py`.
 
-A safety check examines a planned run before any host is changed, and yields a `Problem` for each reason to refuse the
-run. The check's input is a `SurveyedRun`. *Facts* are what a host has reported about itself over SSH. A run applies
-*stages*, such as `packages`, and each stage sets up some *components*, such as Docker.
+A safety check examines a planned run before any host is changed. It yields a `Problem`, called a *refusal*, for each
+reason to stop the run. The check's input is a `SurveyedRun`. *Facts* are what a host has reported about itself over
+SSH. A run applies *stages*, such as `packages`, and each stage sets up some *components*, such as Docker.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class SurveyedRun:
         """The facts of `hosts`, plus the facts of their peers among the ZooKeeper servers and the masters.
 
         For example, if `hosts` has one ZooKeeper server, the facts of all ZooKeeper servers are included. The peers
-        matter because the server in `hosts` may get its data from them.
+        matter because a server may get its data from its peers.
         """
         roles = {role for role in (Role.ZOOKEEPER, Role.MASTER) if any(host.has(role) for host in self.hosts)}
         others = {name: facts for name, facts in (self.servers or {}).items() if self.cluster.host(name).roles & roles}
@@ -58,8 +58,9 @@ Rule = Callable[[Cluster, Mapping[str, Facts]], Iterable[Problem]]
 class SafetyCheck:
     """A check that protects some components.
 
-    A run must pass the check if it does `effect` (such as installing or removing) to one of the components in
-    `protects`. `find` yields the refusals. `needs` lists the optional facts that must be gathered for the check.
+    `effect` is an action, such as installing or removing. A run must pass the check if it performs that action on a
+    component in `protects`. `find` yields the refusals. `needs` lists the optional facts that must be gathered for the
+    check.
     """
 
     name: str

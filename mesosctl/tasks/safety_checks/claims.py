@@ -35,7 +35,7 @@ class Claims:
     """The units, files, directories and ports that a run would use on one host."""
 
     units: Mapping[str, str]
-    """The path of each service's unit or init script."""
+    """The path of each service's unit or init script, by the service's name."""
     files: tuple[File, ...]
     """The unit files and configuration files.
 
@@ -81,8 +81,8 @@ def collect_claims(resources: list[Resource], listening: Iterable[Port]) -> Clai
 
 
 def list_unit_paths(service: str) -> tuple[str, ...]:
-    """Return all paths at which a service with this name can be defined.
+    """Return every path that could define a service with this name.
 
-    They all matter, because mesosctl's unit would override another program's unit of the same name at any of them.
+    Another program's unit at any of these paths is a conflict, because mesosctl's unit would override that unit.
     """
     return (*(f"{folder}/{service}.service" for folder in UNIT_FOLDERS), f"/etc/init.d/{service}")

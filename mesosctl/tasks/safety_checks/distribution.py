@@ -23,7 +23,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
     Hosts with the same change of runtime share one refusal. `facts` is what each host has reported, by host name.
 
-    This also refuses Clusterd, a fork of Apache Mesos, on a system for which Clusterd has no packages.
+    The function also refuses to install Clusterd, a fork of Apache Mesos, on an operating system that has no Clusterd
+    packages.
     """
     # Host names by (present runtime, declared runtime).
     hosts_by_change: dict[tuple[str, str], list[str]] = {}

@@ -1,7 +1,7 @@
 """Refuses to set up an agent's host if that would harm its Docker engine, or if no engine can be installed there.
 
-The inventory's `docker.source` says where the engine comes from: `docker` is Docker's own repository, `os` is the
-operating system's, and with `none` mesosctl installs no engine.
+The inventory's `docker.source` says where the engine comes from. `docker` means Docker's own repository, and `os` means
+the operating system's repositories. With `none`, mesosctl installs no engine.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 "mesos.agent.containerizers",
             )
 
-        # The host may already have an apt source for Docker's repository. mesosctl then uses that source, so it must
-        # have the inventory's channel, such as `stable`. apt calls a channel a `component`.
+        # The host may already have an apt source for Docker's repository. mesosctl then uses the existing source, so
+        # that source must include the inventory's channel, such as `stable`. apt calls a channel a `component`.
         apt_sources = docker_repository.find_existing_sources(cluster, host_facts)
         if (
             source == "docker"

@@ -1,10 +1,10 @@
-"""The safety check that all hosts of an inventory belong to the cluster that the inventory describes.
+"""Checks that all hosts of an inventory belong to the cluster that the inventory describes.
 
-The check runs before anything is planned, and returns *refusals*: problems that stop the command. It also refuses to go
-on if the secrets on the machine that runs mesosctl are out of date, or belong to another cluster.
+The check runs before anything is planned, and returns *refusals*: problems that stop the command. It also returns a
+refusal if the secrets on the machine that runs mesosctl are out of date, or belong to another cluster.
 
-A cluster is identified by an id, and not by its name. The id is in the cluster's *record*, which the *servers* (the
-hosts with ZooKeeper or a master) store. Every host also has a small *identity file*, with the cluster's name, id and
+A cluster is identified by an id, and not by its name. The id is in the cluster's *record*, a file on the *servers* (the
+hosts with ZooKeeper or a master). Every host also has a small *identity file*. That file has the cluster's name, id and
 servers, and the host's own addresses. In the facts that a host reports, `record.copy` is its copy of the record, and
 `identity.record` is its identity file.
 
@@ -12,8 +12,8 @@ Hosts that an earlier release of mesosctl set up have no id. But every host is c
 servers, so hosts that share a server are taken to be one cluster. This also works while servers are being replaced,
 because they are replaced one at a time.
 
-A host that is configured with no server passes this check. Either it is new, or someone else has installed software on
-it, which other safety checks detect.
+A host that is configured with no server passes this check. Either the host is new, or someone else has installed
+software on it. Other safety checks detect the second case.
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ def find_refusals(
     another cluster. Refusals that the operator has `accepted` with `--accept` do not count. `facts` has the hosts that
     were reached.
 
-    `may_shrink` allows an inventory that lists only one server of a larger cluster. Runs that apply the inventory need
-    this, so that the operator can reduce a cluster to a single host.
+    `may_shrink` allows an inventory that lists only one server of a larger cluster. Commands such as `bootstrap` set
+    it, so that the operator can reduce a cluster to a single host.
     """
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
     names_by_address = _map_addresses_to_names(cluster, facts)
@@ -68,12 +68,12 @@ def find_refusals(
     member_facts = {name: host_facts for name, host_facts in facts.items() if name not in foreign_hosts}
 
     accepted = accepted or Accepted()
-    # Operators have always turned off a cluster's security with `--accept zookeeper-login`. For that to keep working,
-    # it must also waive the refusal of an unsecured inventory for a secured cluster.
+    # The operator turns off a cluster's security with `--accept zookeeper-login`. That option must also waive
+    # `CLUSTER_SECURED`, which refuses an unsecured inventory for a secured cluster.
     if "zookeeper-login" in accepted.ids:
         accepted = accepted.with_waived(authority.CLUSTER_SECURED)
-    # Likewise, `--accept agent-identity` allows installing a clone of an agent. So it must also waive the refusal of a
-    # machine that was installed as another member.
+    # Likewise, `--accept agent-identity` allows installing a clone of an agent. So that option must also waive
+    # `OTHER_MEMBER`, which refuses a machine that was installed as a different host.
     if "agent-identity" in accepted.ids:
         accepted = accepted.with_waived(OTHER_MEMBER)
 
@@ -94,7 +94,7 @@ def find_refusals(
 
 
 def _map_addresses_to_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """Return a mapping from each address or alias by which a host may be known to the host's name in the inventory."""
+    """Map every known address and alias of each host to the host's name in the inventory."""
     names = {address: name for name, host_facts in facts.items() for address in identity.own_addresses(host_facts)}
     return names | {alias: host.name for host in cluster.hosts for alias in host.aliases}
 
@@ -123,7 +123,8 @@ def _list_configured_servers(facts: Facts) -> set[str]:
 def _find_foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str]) -> list[_Group]:
     """Group the hosts by the servers that they share, and return the groups that are not the inventory's cluster.
 
-    The inventory's cluster is the group that has most of the inventory's servers.
+    The inventory's cluster is the group with the largest number of the inventory's servers. `names` maps addresses to
+    host names.
     """
     ignored = _list_unrelated_addresses(cluster)
     groups: list[_Group] = []
@@ -149,8 +150,8 @@ def _find_foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Ma
 def _list_unrelated_addresses(cluster: Cluster) -> set[str]:
     """Return the addresses that hosts may share without being one cluster.
 
-    These are the addresses of hosts that were replaced while down (`lost_hosts`), and of servers outside the cluster
-    that the inventory sets with the flags `master` or `zk`.
+    There are two kinds. `lost_hosts` has the addresses of hosts that were replaced while they were down. And the flags
+    `master` and `zk` in the inventory may point to servers outside the cluster.
     """
     addresses = set(cluster.lost_hosts)
     for flags in (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags):
@@ -159,8 +160,9 @@ def _list_unrelated_addresses(cluster: Cluster) -> set[str]:
 
 
 def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
-    """Add a host to the group that shares one of its servers, or else to a new group. Several matching groups are
-    merged.
+    """Add a host to the group that shares one of its servers, or else to a new group.
+
+    If several groups share a server with the host, they are merged.
     """
     related = [group for group in groups if group.servers & servers]
     if not related:
@@ -213,8 +215,8 @@ def _check_servers_know_other_hosts(
 ) -> Iterator[Problem]:
     """Refuse a server if the inventory has none of the other hosts that the server works with.
 
-    Such a server probably belongs to another cluster. `_find_foreign_groups` misses it, because a server's
-    configuration lists the server itself, so its group does have a server from the inventory.
+    Such a server probably belongs to another cluster, but `_find_foreign_groups` misses it. A server's configuration
+    lists the server itself, so its group looks like the inventory's cluster.
 
     With `may_shrink`, an inventory of a single host is allowed.
     """
@@ -239,8 +241,8 @@ def _check_swapped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     That happens if forwarded ports, SSH aliases or DNS records are swapped.
     """
     record = cluster.record or next(iter(recall.list_server_records(cluster, facts)), None)
-    # A member's entry is the address or name by which the inventory lists it. A host's identity file stores the entry
-    # under which the host was installed.
+    # An "entry" is the address or name that the inventory lists for a host. The record stores the entry of each host
+    # (`members`) as `address`. A host's identity file stores the entry that the host had when it was installed.
     entries = {member.name: member.address for member in record.members} if record else {}
     names = {entry: name for name, entry in entries.items()}
 

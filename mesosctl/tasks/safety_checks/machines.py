@@ -1,17 +1,18 @@
-"""Safety checks that each host of the inventory is exactly one machine, under the name that the cluster knows.
+"""Checks that each host in the inventory is a different machine, and has the name that the cluster knows it by.
 
-They refuse three mistakes:
+The checks refuse three mistakes:
 
 - One machine is listed as two hosts.
 - A clone of a machine is listed in place of the original, although the original is still running.
 - A host would be renamed by accident.
 
-The cluster's servers keep a *record*, which lists the hosts that belong to the cluster, called *members*. A member is
-matched with a host of the inventory by its *entry*: the address or name that the inventory gives for the host. That is
-`host.entry` for a host, and `member.address` for a member. `facts` is what each host has reported, by host name.
+The cluster's ZooKeeper and master hosts keep a *record*. It lists the hosts that belong to the cluster, called
+*members*. A member is matched with a host of the inventory by its *entry*: the address or name that the inventory
+gives for the host. The entry is `host.entry` for a host, and `member.address` for a member. `facts` is what each host
+has reported, by host name.
 
 An inventory has either a list of hosts for each role (`origins.has_role_lists`), or one mapping `hosts`. The advice
-differs between the two forms.
+in the refusals differs between the two forms.
 """
 
 from __future__ import annotations
@@ -35,8 +36,8 @@ HOST_RENAMED = "host-renamed"
 def find_duplicate_machines(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each host that is the same machine as another host of the inventory.
 
-    Applying the roles of either host would remove the services of the other. The advice is to keep the host that is
-    already a member, so members are sorted first.
+    Setting up either host would remove the services of the other host. The refusal advises keeping the host that comes
+    first, so hosts that are already members are sorted first.
     """
     recorded = cluster.record.roles if cluster.record else {}
     members_first = sorted(cluster.hosts, key=lambda host: host.entry not in recorded)
@@ -92,10 +93,11 @@ def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
 
 
 def _is_clone(facts: Facts, original: Facts | None) -> bool:
-    """Return whether the machine with `facts` is a clone of the still running machine with the facts `original`.
+    """Return whether the machine with `facts` is a clone of another machine that is still running.
 
-    mesosctl stores an identity file (`identity.record`) on each machine, but a clone has a copy of that file. Only the
-    id of the running machine (`network.machine`) tells the two apart.
+    `original` has the facts of that other machine. mesosctl stores an identity file (`identity.record`) on each
+    machine, but a clone has a copy of that file. Only the id of the running machine (`network.machine`) tells the two
+    apart.
     """
     if not (original and original.identity.record and facts.identity.record):
         # The member's old entry may no longer answer, or may lead to an unrelated machine by now.
@@ -107,8 +109,8 @@ def _is_clone(facts: Facts, original: Facts | None) -> bool:
 def _is_accidental_rename(cluster: Cluster, member: Member, host: Host) -> bool:
     """Return whether a new entry would rename a member of a secured cluster.
 
-    Only a secured cluster has a `vault` of secrets. There a member's certificate and credentials belong to its name, so
-    a rename would replace them.
+    Only a secured cluster has a `vault` of secrets. In such a cluster, a member's certificate and credentials are tied
+    to the member's name, so a rename would replace them.
 
     A host that is named after its IP address is exempt, because its name must change with the address. `agents.py`
     checks what such a rename does to the host's agent.

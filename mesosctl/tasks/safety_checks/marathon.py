@@ -1,8 +1,8 @@
-"""Safety checks that refuse changes to Marathon which would make it lose its apps.
+"""Refuses changes to Marathon that would make it lose its apps.
 
-The checks run before any host is changed. They compare the inventory with `facts`, which is what each reachable host
-has reported, by host name. They yield *refusals*: problems that stop the command unless the operator overrides them
-with `--accept`.
+These safety checks run before any host is changed. They compare the inventory with `facts`, which is what each
+reachable host has reported, by host name. They yield *refusals*: problems that stop the command unless the operator
+overrides them with `--accept`.
 """
 
 from __future__ import annotations
@@ -64,8 +64,9 @@ def _check_state_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Itera
 
 
 def _explain_state_move(runtime: str) -> str:
-    """Return advice on moving the state with a backup, or "" unless this is mesosctl's own implementation of
-    Marathon.
+    """Return advice on moving the state with a backup.
+
+    Only mesosctl's own ("bundled") Marathon gets this advice. For any other `runtime`, the result is "".
     """
     if runtime != tarball.BUNDLED:
         return ""
@@ -76,11 +77,11 @@ def _explain_state_move(runtime: str) -> str:
 
 
 def _check_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to change the principal with which Marathon has registered at the master.
+    """Refuse to change Marathon's principal, the name that it uses to authenticate to the master.
 
-    A master rejects a known framework that returns with another principal. There are two exceptions. Apache's masters
-    forget their frameworks when all of them restart, so the change is allowed if the run includes all hosts. mesosctl's
-    own masters let Marathon get its first principal, in a secured cluster.
+    A master rejects a known framework that returns with another principal. There are two exceptions. First, Apache's
+    masters forget their frameworks when all of them restart, so the change is allowed if the run includes all hosts.
+    Second, in a secured cluster, mesosctl's own masters accept a principal from a Marathon that had none before.
     """
     has_apache_master = any(
         host_facts.mesos.master and host_facts.mesos.master.runtime == tarball.APACHE for host_facts in facts.values()
@@ -141,7 +142,7 @@ def _check_mesos_role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
 
 
 def _check_last_marathon_removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse an inventory without any Marathon if a Marathon has run, because its tasks would keep running
+    """Refuse to remove the last Marathon from the inventory if it has run, because its tasks would be left
     unmanaged.
     """
     started = _find_started_marathons(facts)

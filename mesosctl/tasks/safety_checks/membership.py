@@ -1,12 +1,12 @@
-"""Safety checks that compare the inventory's hosts with the members in the cluster's record.
+"""Compares the inventory's hosts with the members in the cluster's record, and refuses unsafe differences.
 
-The *record* is what the servers remember about their cluster: which hosts are its members, and who has changed that.
-The checks refuse an inventory in three cases. It drops a member that still runs services or tasks, or it reverts a
-colleague's change, or it adds a server that cannot be reached.
+The *record* is a file on the cluster's ZooKeeper and master hosts. It lists the cluster's hosts, called *members*, and
+who has added or removed each member. The checks refuse an inventory that drops a member with services or tasks, that
+reverts a colleague's change, or that adds an unreachable ZooKeeper or master host.
 
-A host's *entry* is the address or name by which the inventory lists it. The record stores the entry as a member's
-`address`. `facts` is what each host has reported, by host name. A host's `facts.enabled` lists the services that
-mesosctl has enabled there.
+A host's *entry* is the address or name that the inventory lists. The record stores the entry as a member's `address`.
+`facts` is what each host has reported, by host name. A host's `facts.enabled` lists the services that mesosctl has
+enabled on that host. `SERVER_ROLES` are ZooKeeper, master and Marathon.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def find_refusals(
         yield _make_diverged_refusal(diverged_copies)
 
     # Find the recorded changes that this inventory would undo. With diverged copies, there is no single history to
-    # compare with. The token identifies the machine that runs mesosctl, whose own changes may be undone.
+    # compare with. Changes made from this machine may be undone, and are left out. The token identifies this machine.
     undone = (
         []
         if diverged_copies
@@ -135,8 +135,7 @@ def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *
 
 
 def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bool]:
-    """Return a pair: why a member cannot simply be forgotten, and whether the operator may override that with
-    `--accept`.
+    """Return why a member cannot simply be forgotten, and whether the operator may override that with `--accept`.
 
     The reason is "" if the member can be forgotten. `facts` is None if the member did not answer.
     """
@@ -154,7 +153,8 @@ def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: st
         if component.role in SERVER_ROLES and component.service in facts.enabled
     ]
     if services:
-        # The operator may override the refusal only if the services are known to be stopped. Only systemd tells that.
+        # The operator may override the refusal only if the services are known to be stopped. `facts.running` is known
+        # only on hosts with systemd.
         is_stopped = facts.init == "systemd" and facts.running.isdisjoint(services)
         return f"It still has {', '.join(services)}, which could take the lead after it is cut off", is_stopped
 
@@ -166,7 +166,7 @@ def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: st
 
 
 def _make_diverged_refusal(copies: Collection[Record]) -> Problem:
-    """Return the refusal for copies of the record that disagree, listing the changes that not all of them have."""
+    """Return the refusal for copies of the record that disagree. It lists the changes that only some copies have."""
     common = set.intersection(*(set(copy.changes) for copy in copies))
     differences = (
         list_some([str(change) for change in copy.changes if change not in common], "changes") for copy in copies
