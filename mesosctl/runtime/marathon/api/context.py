@@ -3,8 +3,8 @@
 `Context` gives a handler access to Marathon's core, its storage and its event bus. The functions read a request's JSON
 body and query parameters, and build JSON responses.
 
-A handler passes a list with thousands of entries as a `LazyList`, which is a lazy list. Such a response is encoded in
-pieces, so that it does not block the event loop.
+Encoding a list with thousands of entries would block the event loop. So a handler puts such a list into its response as
+a `LazyList`, whose entries are computed and encoded a few at a time.
 """
 
 from __future__ import annotations
@@ -146,6 +146,8 @@ async def read_definition(request: web.Request, kind: Kind) -> Any:
 
 async def run_in_thread_if_large(request: web.Request, work: Callable[[], T]) -> T:
     """Return the result of `work`. It is computed in another thread if the request's body is large."""
+    # `read_body` calls a function with the request's body, and uses a thread if the body has at least the given size.
+    # The body itself is not needed here.
     return await read_body(request, lambda _: work(), _LARGE_BODY_BYTES)
 
 
@@ -188,8 +190,8 @@ async def make_shared_response(context: Context, request: web.Request, view: Cal
     """Call `view`, and return its result as a JSON response. The result may contain lazy lists (`LazyList`).
 
     Other requests are served while the response is encoded. Concurrent requests with the same path and query share one
-    response, so the call of `view` may be delayed. `view` must therefore read Marathon's state itself. A list that the
-    handler had computed beforehand could be out of date by then.
+    response, so `view` may be called only after a delay. `view` must therefore read Marathon's state itself, because
+    data that the handler has read beforehand could be out of date.
     """
     parts = await context.shared.get_encoded(request.path_qs, view, json_parts)
     return await _make_response_from_parts(request, parts, status=200)

@@ -35,8 +35,8 @@ _PREFLIGHT_MAX_AGE_SECONDS = "86400"
 async def require_json(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests whose body is not JSON, or whose client does not accept JSON.
 
-    This applies to `/v0`, `/v1`, `/v2` and `/logging`, but not to the event stream. It is no defence against cross-site
-    requests. `mesosctl.runtime.http.browsers` has already refused those.
+    This applies to `/v0`, `/v1`, `/v2` and `/logging`, but not to the event stream. The check is not meant to stop
+    cross-site requests from browsers. An earlier middleware, from `mesosctl.runtime.http.browsers`, refuses those.
     """
     if route_path(request).startswith((*_API_PREFIXES, LOGGING)) and route_path(request) != EVENTS:
         if request.body_exists and not _has_json_body(request):
@@ -93,7 +93,7 @@ class CorsPolicy:
         return preflight
 
     async def add_cors_headers(self, request: web.Request, response: web.StreamResponse) -> None:
-        """Add the headers that let a page of an allowed origin read the response, just before it is sent."""
+        """Add the headers that let a page of an allowed origin read the response. aiohttp calls this before sending."""
         if self._allows(request):
             response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = (
                 "*" if "*" in self.allowed else request.headers[hdrs.ORIGIN]

@@ -35,8 +35,8 @@ class DeploymentRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with all running deployments.
 
-        Concurrent requests share one response, which is built by calling `view`. `LazyList` is a lazy list: each
-        deployment is rendered only while the response is encoded.
+        Concurrent requests share one response, which is built by calling `view`. With `LazyList`, each deployment is
+        rendered only when the encoder reaches it.
         """
 
         def view() -> object:

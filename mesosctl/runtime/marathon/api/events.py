@@ -52,8 +52,8 @@ class Events:
 
         # `core` is None unless this Marathon is the leader.
         if not wants_light_plans and self._context.core:
-            # Encoding thousands of apps at once would block the event loop when the first plan is published. So encode
-            # them now, a few at a time.
+            # A complete plan contains all apps. Encoding thousands of apps at once would block the event loop when the
+            # first plan is published. So encode the apps now, a few at a time.
             await self._bus.encode_tree_in_advance(self._context.core.root)
         # If the client reads too slowly, the bus calls `disconnect`.
         subscription = self._bus.subscribe(kinds, light=wants_light_plans, cut_off=disconnect)

@@ -111,8 +111,8 @@ def _check_reservations(
 ) -> Iterator[Finding]:
     """Yield a warning for each instance of a resident app whose new definition does not fit on its agent.
 
-    A resident app has persistent volumes, so each instance must stay on the agent that holds its reservation. An
-    instance that needs more than its reservation has must get the rest from that agent's unreserved resources.
+    A resident app has persistent volumes, so each instance must stay on the agent that holds its reservation. If the
+    new definition needs more than the reservation provides, the rest must come from that agent's unreserved resources.
     """
     # The unreserved resources of each agent, by the agent's id.
     unreserved = {agent_id: offer.pool for agent_id, offer in offers.items()}
@@ -136,11 +136,13 @@ def _check_room_beside_old_instances(
 ) -> Iterator[Finding]:
     """Yield a warning if the upgrade would be stuck for lack of room.
 
-    That happens if a new instance fits only after an old instance has stopped, but no old instance may stop first.
+    An upgrade is stuck if a new instance fits only after an old instance has stopped, but no old instance is allowed to
+    stop first.
     """
     minimum_serving, _ = compute_upgrade_limits(DesiredState(spec, spec.instances))
-    # An old instance may stop first if more than the minimum are running. If the definition sets no upgrade strategy of
-    # its own, it is enough that one other instance keeps serving.
+    # The upgrade strategy demands that `minimum_serving` instances keep serving. So an old instance may stop first only
+    # if more than that many are running. If the definition does not state a strategy, Marathon is more lenient, and one
+    # other serving instance is enough.
     may_stop_old_first = len(running) > minimum_serving or (len(running) > 1 and not has_explicit_strategy(spec))
     if may_stop_old_first:
         return
@@ -151,6 +153,7 @@ def _check_room_beside_old_instances(
 
     # This many new instances must run before the first old instance may stop.
     needed_before_first_stop = min(spec.instances, minimum_serving - len(running) + 1)
+    # Warn if those new instances do not fit beside the old instances, although the new version would fit without them.
     if not room.suffices(needed_before_first_stop) and room.suffices(spec.instances, without=running):
         reason = (
             "its upgrade strategy forbids that" if has_explicit_strategy(spec) else "no other would serve meanwhile"

@@ -4,8 +4,8 @@ A group contains apps, pods and other groups, so the groups form a tree below th
 change as an `Edit`, which `TreeAdmission` checks and carries out.
 
 In a GET request, the query parameter `embed` chooses what the JSON of a group includes. `context.archive` has the
-stored versions of groups. `LazyList` is a lazy list, whose entries are rendered only while the response is encoded.
-With `make_shared_response`, concurrent requests for the same URL share one response.
+stored versions of groups. The entries of a `LazyList` are rendered only while the response is encoded. With
+`make_shared_response`, concurrent requests for the same URL share one response.
 """
 
 from __future__ import annotations
@@ -57,8 +57,9 @@ class Groups:
 
     def routes(self) -> list[web.RouteDef]:
         group_handlers = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
-        # Each pattern matches the rest of the path, and what it captures becomes the handler's arguments. An empty id
-        # is the root group. `first` names the id's placeholder in the name of a route, as in `/v2/groups/{group}`.
+        # Each pattern matches the rest of the path, and the captured parts become the handler's arguments. An empty id
+        # means the root group. With `first="group"`, the first captured part is called `group`, as in
+        # `/v2/groups/{group}`.
         return make_routes_below(
             PATH,
             [
@@ -128,7 +129,8 @@ class Groups:
     def _resolve_group_id(self, definition: dict[str, Any], url_id: str) -> str:
         """Return the id of the group to create or change.
 
-        The `id` in the definition takes precedence over the id in the URL, and may be relative to `url_id`.
+        An `id` in the definition takes precedence over `url_id`, the id in the URL. A relative `id` is resolved against
+        `url_id`.
         """
         body_id = definition.get("id")
         if body_id is None:

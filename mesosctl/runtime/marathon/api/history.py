@@ -34,6 +34,7 @@ class HistoryRoutes:
         marathon, id = self._context.marathon, make_absolute(request.query.get("id", "/"))
         limit = min(read_query_number(request, "limit", _DEFAULT_LIMIT), _MAX_LIMIT)
 
+        # Select the app or pod `id` itself, and everything below `id` if it is a group.
         ids = [
             known_id
             for known_id in marathon.history.ids()

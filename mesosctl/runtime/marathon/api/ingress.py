@@ -30,7 +30,8 @@ from mesosctl.shared.marathon_model.ingress import pod_problems
 WAIT_SECONDS = 5.0
 """How long a polling request waits for the routes to change.
 
-A Marathon that is not the leader forwards the request with a timeout, so this wait must be shorter.
+The request may have been forwarded by a Marathon that is not the leader. This wait must be shorter than that Marathon's
+timeout.
 """
 _RECHECK_SECONDS = 0.5
 """How often the routes are recomputed without an event.
@@ -108,11 +109,11 @@ class IngressRoutes:
     def _build_routes_document(self, only_id: str | None = None) -> dict[str, Any]:
         """Return the JSON with the routes and label problems of all apps and pods, or only of `only_id`.
 
-        Besides `routes` and `problems`, it has these keys:
+        Besides `routes` and `problems`, the JSON has these keys:
 
         - `revisions`: the version of each route. Ingress hosts report back which versions they serve.
-        - `blank`: whether Marathon has no state at all. It may have lost its state while the apps still run, so an
-          ingress host then keeps its old routes.
+        - `blank`: whether Marathon has no state at all. Marathon may have lost its state while the apps still run.
+          So an ingress host that sees `blank` keeps its old routes.
         - `digest`: a hash of the keys above.
         - `attached`: whether an ingress is polling this Marathon.
         """
@@ -128,8 +129,8 @@ class IngressRoutes:
                 continue
             app_routes = table.apps[id]
             problems[id] = app_routes.problems
-            # `make_live_route` adds the app's tasks to a route that its labels request. It also drops the host names
-            # and the port if they belong to another app.
+            # `exposure.routes` are the routes that the app's labels request. `make_live_route` adds the app's tasks to
+            # such a route, and removes any host name or port that another app has been given.
             for requested in app_routes.exposure.routes:
                 route, revision = table.make_live_route(app_routes, requested)
                 revisions[route_key(id, requested.index)] = revision

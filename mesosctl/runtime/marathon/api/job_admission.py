@@ -31,8 +31,8 @@ _SCHEDULE_PATH = "/schedules(0)"
 class JobAdmission:
     """Checks the changes of jobs that one HTTP request asks for.
 
-    A check raises ModelError, or returns the job in the form in which the caller may store it. The checks store nothing
-    themselves. They are synchronous, so no other request can change a job between the check and the storing.
+    A check either raises ModelError, or returns the job, ready to be stored. The checks store nothing themselves. They
+    are synchronous, so no other request can change the job before the handler has stored it.
     """
 
     def __init__(self, context: Context, request: web.Request) -> None:
@@ -41,7 +41,7 @@ class JobAdmission:
         self._dry_run_jobs: dict[str, JobSpec] = {}
         """The jobs that earlier calls of `dry_run` would have stored, by id."""
         self._dry_run_job_count: int | None = None
-        """How many jobs would exist after the calls of `dry_run` so far, or None if those have added no job."""
+        """How many jobs would exist after the calls of `dry_run` so far, or None if no call has added a job."""
 
     def check_job(
         self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False

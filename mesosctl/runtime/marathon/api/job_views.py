@@ -111,7 +111,7 @@ def list_log_sources(state: JobState) -> dict[TaskPlace, bool]:
 
 
 def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
-    """Add each job's counts of runs, the outcome of its last run, and the time of its last success to the metrics."""
+    """Add metrics for each job: its numbers of runs, the outcome of its last run, and the time of its last success."""
     for id in sorted(runner.jobs):
         state = runner.state(id)
         last_failed = bool(state.finished) and not state.finished[0].succeeded  # The newest comes first.

@@ -38,8 +38,8 @@ class Jobs:
 
     `JobAdmission` checks a change, and the `JobRunner` holds the jobs and starts their runs.
 
-    A handler must read the request's body before it looks up a job. That leaves no `await` between the lookup and the
-    change, so no other request can change the job meanwhile.
+    A handler must read the request's body first, and look up the job afterwards. Reading the body needs an `await`,
+    during which another request could change the job.
     """
 
     def __init__(self, context: Context) -> None:

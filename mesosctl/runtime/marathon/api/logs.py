@@ -82,7 +82,8 @@ class Logs:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
         authorization = request.headers.get(hdrs.AUTHORIZATION)
 
-        # mesosctl's master passes the request on to the agent. With Apache Mesos, Marathon must ask the agent itself.
+        # The master of mesosctl's own Mesos runtime forwards a request for a file to the agent. Apache Mesos' master
+        # does not, so Marathon must then ask the agent itself.
         async with open_file(
             context.master, authorization, framework_id, source, file_name, asks_agent=context.flags.apache_mesos
         ) as file:
@@ -126,7 +127,7 @@ def _read_id_parameter(request: web.Request) -> str:
 
 
 def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
-    """Return the tasks of an app, pod or job whose logs can be read. A value says whether its task has ended.
+    """Return the tasks of an app, pod or job whose logs can be read, each mapped to whether it has ended.
 
     The current tasks come first. The ended tasks follow, newest first.
     """
