@@ -1,12 +1,12 @@
 """Reads the history of an app or pod, for `mesosctl app history` and `mesosctl app rollback`.
 
-Marathon stores a version of the definition for each change. A version's name is the timestamp of that change. Marathon
-also keeps a log of events, such as "changed" and "crashed". From the versions and the events, this module works out
-what each version changed, who made it, and whether it failed. It also picks the version that a rollback should return
-to.
+Each change makes Marathon store a new version of the definition. A version's name is the timestamp of that change.
+Marathon also keeps a log of events, such as "changed" and "crashed". From the versions and the events, this module
+works out what each version changed, who made the change, and whether the version failed. The module also picks the
+version that a rollback should return to.
 
-A `Spec` is a definition as JSON. Marathon's responses are kept both as JSON and in decoded form, and the attribute
-`answer` is the decoded form.
+A `Spec` is a definition as JSON. `Verbatim` and `AppOrPod` hold one of Marathon's responses both as JSON and in decoded
+form. Their attribute `answer` is the decoded form.
 """
 
 from __future__ import annotations
@@ -153,15 +153,17 @@ class VersionHistory:
     def choose_rollback_version(self) -> str:
         """Return the version that a rollback should return to. Raises MesosctlError if no version qualifies.
 
-        That is the newest version that differs from the present version in more than the number of instances. A version
-        is skipped if its deployment was cancelled, or if it failed and was then undone. For example, suppose that the
-        app had the definitions A, B, C and now B again. The result is C if C worked, and A if C failed.
+        The result is the newest version that differs from the present version in more than the number of instances. Two
+        kinds of version are skipped: a version whose deployment was cancelled, and a version that failed and was then
+        undone. For example, suppose that the app had the definitions A, B, C and now B again. The result is C if C
+        worked, and A if C failed.
         """
         # Ignore the versions from before the app was created. They belong to a destroyed app with the same id.
         created_at = max(self._find_versions_with_events("created"), default="")
         never_worked: list[Spec] = []
-        # The best candidate so far. Several consecutive versions can share a definition, for example after scaling, so
-        # `candidates` lists all of them, the newest first.
+        # `candidate_definition` is the best definition to roll back to so far. Several consecutive versions can share
+        # that definition, for example after scaling. `candidates` has the names of all those versions, the newest
+        # first.
         candidates: list[str] = []
         candidate_definition: Spec = {}
 
@@ -169,16 +171,17 @@ class VersionHistory:
             if name < created_at:
                 break
 
-            # If the first deployment of a new app fails, the rollback suspends the app. Skip all versions with that
-            # definition, because it has never worked.
+            # A new app whose first deployment fails has no earlier version, so its rollback only suspends the app. Skip
+            # all versions with the same definition as such a suspended version, because that definition has never
+            # worked.
             if specs.is_suspended_by_rollback(definition):
                 never_worked.append(definition)
             if any(_is_same_except_instances(suspended, definition) for suspended in never_worked):
                 continue
 
             if _is_same_except_instances(self._present, definition):
-                # The app also had its present definition before the candidates (the older B in the example). If the
-                # candidates did not fail, they are the result.
+                # This version equals the present version, like the older B in the example. So the candidates (C) were
+                # undone. They are still the result if they did not fail.
                 if candidates and not self.failed.intersection(candidates):
                     break
                 # Either there are no candidates yet, or they failed and were undone. Look further back.
@@ -200,8 +203,9 @@ class VersionHistory:
     def _iterate_finished_versions(self) -> Iterator[tuple[str, Spec]]:
         """Yield the name and definition of each version whose deployment was not cancelled, the newest first.
 
-        A failed version may have enlarged or added volumes. A rollback keeps such volumes, so the present definition
-        still has them. They are added to each older definition here, so that they do not count as a difference.
+        A failed version may have enlarged or added volumes. Its rollback has kept those volumes, so the present
+        definition still has them. That alone must not make the older definitions count as different from the present
+        definition. So the same volumes are added to each older definition that is yielded.
         """
         cancelled = self._find_versions_with_events("cancelled")
         has_volumes = specs.has_volumes(self._present)
@@ -223,10 +227,10 @@ class VersionHistory:
             yield name, definition
 
     def make_rollback_definition(self, version: str) -> Spec:
-        """Return the definition of a version, with the present number of instances.
+        """Return the definition of `version`, with the present number of instances.
 
-        Raises RefusedError if that version has no persistent volumes but the present version has, because the rollback
-        would give up their data.
+        Raises RefusedError if the present version has persistent volumes and `version` has none, because the rollback
+        would give up the volumes' data.
         """
         earlier = self.fetch_definition(version)
         if specs.has_volumes(self._present) and not specs.has_volumes(earlier):

@@ -25,7 +25,7 @@ POLL_SECONDS = 0.25
 OUTAGE_SECONDS = 120.0
 """How long Marathon may be unreachable or without a leader before the command gives up."""
 _SILENT_WAIT_SECONDS = 3.0
-"""How long a run may wait for its first task before the reason is reported. A short wait is normal."""
+"""For this many seconds, a run may wait for its first task without a message to the user. A short wait is normal."""
 _PIECE_BYTES = 2**20
 
 
@@ -51,10 +51,10 @@ class RunOutput:
         self._last_message = ""
 
     def follow(self, run_id: str) -> RunStatus:
-        """Copy the run's output until the run has finished, and return its final status.
+        """Copy the run's output until the run has finished, and return the run's final status.
 
-        If output cannot be read, that is reported, and the wait continues. Raises MesosctlError if Marathon does not
-        respond for `OUTAGE_SECONDS`.
+        If a task's output cannot be read, the user is told, and the wait continues. Raises MesosctlError if Marathon
+        does not respond for `OUTAGE_SECONDS`.
         """
         began_at = answered_at = time.monotonic()
         while True:

@@ -1,6 +1,6 @@
-"""Reads Marathon's jobs and their runs, for the `job` commands that list them and show their history and output.
+"""Reads Marathon's jobs and their runs, for `mesosctl job list`, `job history` and `job logs`.
 
-A job is a one-off or scheduled command, and a "run" is one execution of it. A run is "missed" if it did not start at
+A job is a one-off or scheduled command, and a "run" is one execution of a job. A run is "missed" if it did not start at
 its scheduled time. Marathon reports a job's active, successful, failed and missed runs separately. This module merges
 them into one list of `ListedRun`.
 """
@@ -41,7 +41,7 @@ class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     message: str
     tasks: tuple[str, ...] = ()
     count: int = 1
-    """For missed runs, how many this entry stands for."""
+    """The number of missed runs that this entry stands for. It is 1 for any other entry."""
 
     @property
     def has_ended(self) -> bool:
@@ -69,12 +69,12 @@ def copy_output(
 ) -> None:
     """Pass the output of a run of the job `id` to `write`. Raises MesosctlError.
 
-    Without `run_id`, the latest run that has launched a task is used. With `follow`, a run that is still waiting for
-    its first task may be chosen too.
+    A run has one task for each attempt. With `follow`, the output of all the run's tasks is copied until the run has
+    finished. Otherwise only the output of the last task is copied. With `lines`, the output starts that many lines
+    before the end. `tell` receives messages about the run, such as why the run is waiting.
 
-    With `follow`, the output of all the run's tasks is copied until the run has finished. Otherwise only the output of
-    the last task is copied. With `lines`, the output starts that many lines before the end. `tell` receives messages
-    about the run, such as why it is waiting.
+    If `run_id` is None, the latest run that has launched a task is used. With `follow`, a run that is still waiting for
+    its first task qualifies too.
     """
     newest_first = reversed(merge_runs(fetch_job_with_runs(connection, id)))
     runs = (run for run in newest_first if run_id is None or run.id == run_id)

@@ -4,9 +4,10 @@ A release is a deployment of new code or configuration. It has succeeded once it
 served at their URLs. A command that waits for a release polls Marathon. Each poll gives a `Snapshot` of the apps, which
 the command passes to `Judgement.check`.
 
-A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. `find_release_failure`
-decides whether the symptoms amount to a failure. Since version 0.4, mesosctl's own Marathon measures the symptoms, and
-reports them in `app.diagnosis`. For any other Marathon, this module derives the symptoms from the snapshots.
+A "symptom" is a sign of trouble, such as repeated crashes, or an instance for which no agent has room.
+`find_release_failure` decides whether the symptoms amount to a failure. Since version 0.4, mesosctl's own Marathon
+measures the symptoms, and reports them in `app.diagnosis`. For any other Marathon, this module derives the symptoms
+from the snapshots.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, Ur
 _DEFAULT_INTERVAL, _DEFAULT_DELAY = 60, 15
 """Marathon's defaults, in seconds, for a health check's `intervalSeconds` and `delaySeconds`."""
 _REASONS_IN_TASKS = (UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE)
-"""The reasons for an unserved URL that are the fault of the app's tasks. All other reasons lie in its labels."""
+"""The reasons for an unserved URL that are the fault of the app's tasks.
+
+Any other reason means that the app's labels request a URL that cannot be served.
+"""
 
 
 class ReleaseFailed(DeploymentError):
@@ -50,12 +54,14 @@ class ReleaseFailed(DeploymentError):
 class Judgement:
     """Checks each snapshot of a release, and raises ReleaseFailed when waiting longer is pointless.
 
-    An instance may be unplaced, unhealthy or unserved for `patience` seconds. If the app's definition has a health
-    check with a grace period, that period extends the time. `definitions` is keyed by app id.
+    `patience` is how many seconds an instance may wait for an agent, stay unhealthy, or go unserved at its URL. The
+    grace period of a health check extends that time. `definitions` has the apps' definitions by id, and supplies those
+    health checks.
 
     `apps_with_unserved_urls` has the ids of the apps whose labels request a URL that cannot be served. The user has
-    been told of those URLs, so they do not fail the release. `awaited_ports` is a function that returns the ports of an
-    app that must accept connections, but are still closed.
+    already been told of those URLs, so they do not fail the release.
+
+    `awaited_ports` is a function. Given an app, it returns the ports that must accept connections but are still closed.
     """
 
     def __init__(
@@ -90,8 +96,8 @@ class Judgement:
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
 
-            # Use the longest grace period of the app's health checks. Failures from before the deployment began do not
-            # count.
+            # Use the longest grace period of the app's health checks. `since` excludes failures from before the
+            # deployment.
             checks = _list_health_checks(self._definitions.get(id, {}))
             grace = max((check.get("gracePeriodSeconds") or 0 for check in checks), default=0)
             if failure := find_release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace):
@@ -123,15 +129,15 @@ class _SymptomObserver:
         self._first_seen: dict[tuple[str, ...], float] = {}
         """When each symptom of the current snapshot first appeared. The key is a tuple that identifies the symptom."""
         self._previous_first_seen: dict[tuple[str, ...], float] = {}
-        """The same for the previous snapshot."""
+        """The value that `_first_seen` had for the previous snapshot."""
         self._crashed: dict[str, set[tuple[str, str]]] = defaultdict(set)
         """The task id and time of each crash that has been seen, by app id."""
 
     def observe(self, snapshot: Snapshot) -> dict[str, tuple[Symptom, ...]]:
         """Return the symptoms of each app in the next snapshot, by app id."""
         self._previous_first_seen, self._first_seen = self._first_seen, {}
-        # After an outage of Marathon, all durations start over. A new leader first has to get offers and run health
-        # checks.
+        # After an outage of Marathon, all durations start over, because a new leader needs time to get offers and to
+        # run health checks.
         if snapshot.outage:
             return {}
 
@@ -204,8 +210,8 @@ class _SymptomObserver:
         fix = ""
         if app.outdated and cause in ("resources", "ports", "no-offers"):
             fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
-        # `app.summary`, a text with the instance counts, is part of the key. So the duration starts over when a count
-        # changes.
+        # `app.summary` is a text with the app's instance counts. It is part of the key, so that the duration starts
+        # over whenever the deployment makes progress.
         seconds = self._track_duration("placement", app.summary, app.id)
         yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle, seconds=seconds, fix=fix)
 

@@ -28,9 +28,9 @@ from mesosctl.shared.marathon_model.volume_names import with_volume_names_of
 
 
 def add_kept_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:
-    """Return the definition `earlier`, with the volumes that have been added or enlarged since.
+    """Return the definition `earlier`, plus the volumes that the definition `present` has added or enlarged.
 
-    This is the same definition that cancelling the deployment would leave.
+    Marathon would produce the same definition if the deployment of `present` were cancelled.
     """
     old, new = _parse_if_persistent(earlier), _parse_if_persistent(present)
     if old is None or new is None or defined_sizes(old) == defined_sizes(new):
@@ -41,7 +41,7 @@ def add_kept_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> 
 def add_volumes_of_failed_release(earlier: Spec, failed: Spec, present: Spec) -> Spec:
     """Return the definition `earlier`, plus the volumes that the `failed` release has added or enlarged.
 
-    A volume counts only as far as the `present` definition still has it.
+    A volume is only kept if the `present` definition still has it, and at most with its present size.
     """
     old, new, now = _parse_if_persistent(earlier), _parse_if_persistent(failed), _parse_if_persistent(present)
     if old is None or new is None or now is None:
@@ -57,8 +57,10 @@ def has_larger_volumes(spec: Spec, earlier: Spec) -> bool:
 def add_kept_volumes_to_file(written: Spec, present: Spec) -> Spec:
     """Return `written`, the definition from a user's file, completed with the volumes that rollbacks have kept.
 
-    This lets the user apply the file from before a failed release again. But the file may make a volume even smaller
-    than it was before that release. Such a volume is left as written, so that Marathon refuses to shrink it.
+    As a result, the user can apply the file from before a failed release again.
+
+    The file may make a volume even smaller than it was before that release. That is a real attempt to shrink the
+    volume. Such a volume is left as written, so that Marathon refuses the change.
 
     The result has the label `KEPT_VOLUMES` only if volumes had to be enlarged or added.
     """
@@ -89,8 +91,8 @@ def describe_kept_volumes(earlier: Spec, restored: Spec) -> list[str]:
 
     earlier_sizes = defined_sizes(old)
     is_labelled = KEPT_VOLUMES in new.labels
-    # An older Marathon sets no label when it rolls back. Without the label, the user must update the volume in the
-    # file.
+    # The label lets mesosctl complete the user's file later. An older Marathon sets no label when it rolls back, so the
+    # user must then put the kept volume into the file.
     reminder = "" if is_labelled else ", which has to stay in its file"
     return [
         _describe_kept_volume(new, name, earlier_sizes.get(name, 0)) + reminder
@@ -137,10 +139,11 @@ def list_volume_names(spec: Spec) -> list[str]:
 def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpec:
     """Return `new` with its volumes named as they are in the stored definition `old`.
 
-    The names matter if the user has moved a volume to another path, because the name links the volume to its data.
+    A volume's name links the volume to its data. The user may have moved a volume to another path, and the volume must
+    then keep its old name. `with_volume_names_of` therefore matches the volumes of `new` to those of `old`.
 
-    `added` names the volumes that a failed release has added, and they are left out of the matching. Otherwise a
-    brand-new volume could be mistaken for such a volume at a new path, and would not start empty.
+    `added` has the paths of the volumes that a failed release has added. These volumes are left out of the matching.
+    Otherwise a brand-new volume could be mistaken for such a volume at a new path, and would not start empty.
     """
     if not (isinstance(old, App) and isinstance(new, App) and old.container):
         return new
@@ -167,15 +170,16 @@ def _parse_if_persistent(spec: Spec) -> RunSpec | None:
     try:
         return parse(specs.definition_of(spec))
     except ModelError:
-        # Only the original Marathon stores definitions that our parser rejects, and its volumes never change.
+        # Our parser only rejects definitions from the original Marathon, as opposed to mesosctl's implementation. The
+        # original Marathon does not let volumes change, so there is nothing to keep.
         return None
 
 
 def _fetch_existing_sizes(marathon: MarathonClient, id: str) -> VolumeSizes:
     """Return the real size of each of the app's volumes, by name. If the instances differ, the largest size counts."""
     try:
-        # A "resident" is an instance with persistent volumes. Its `site` lists the volumes, and is None until they are
-        # created.
+        # A "resident" is an instance with persistent volumes. Its `site` says where the volumes are, and is None until
+        # the volumes have been created.
         sites = [resident.site for resident in Residents(marathon).list() if resident.app == id and resident.site]
     except ResidentsUnsupported:
         return {}

@@ -23,16 +23,16 @@ class ListedApp:
     mem: float
     """The memory of one instance, in MB."""
     runs: str
-    """What it runs: an app's image and command, or the names of a pod's containers."""
+    """What the app or pod runs: an app's image and command, or the names of a pod's containers."""
     document: Document
-    """Marathon's JSON for it, as it was received."""
+    """Marathon's JSON for the app or pod, as it was received."""
 
 
 def list_apps(connection: ClusterConnection, *, label: str | None, part: str | None) -> Sequence[ListedApp]:
     """Return the apps and then the pods, each in Marathon's order.
 
-    If `label` is given, only those that match this label selector are returned. If `part` is given, only those whose id
-    contains this text are returned.
+    `label` and `part` are optional filters. `label` is a label selector that must match, and `part` is a text that the
+    id must contain.
     """
     marathon = connection.marathon
     apps = marathon.apps(label=label, id=part, embed=APP_STATE_PARTS)  # `embed` adds each app's tasks and other state

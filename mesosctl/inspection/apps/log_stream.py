@@ -1,7 +1,8 @@
 """Reads the output of all instances of an app or pod for `mesosctl app logs`, like `tail` and `tail -f`.
 
-A "source" is one task whose files can be read, and `source.task.task` is that task's id. `logs.py` finds the sources
-and reads single files. This module chooses which sources to show, polls them, and picks up tasks that start later.
+A "source" is one task whose files can be read. `source.task` describes the task, and `source.task.task` is the task's
+id. `logs.py` finds the sources and reads single files. This module chooses which sources to show, polls them, and picks
+up tasks that start later.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ POLL_SECONDS = 1.0
 FAILURES_BEFORE_REPORT = 5
 """How many attempts in a row to read a file must fail before the error is reported."""
 _MARATHON_KEY = ""
-"""The key under which `LogStream` counts its failures to reach Marathon. Its other keys are task ids."""
+"""The key in `LogStream._failures` for failures to reach Marathon. All other keys of that counter are task ids."""
 
 
 @frozen(kw_only=True)
@@ -39,10 +40,10 @@ class LogStream:
     """Reads some files from the sandboxes of an app's tasks.
 
     `id` is the app's id, and `names` are the file names. Only tasks whose id contains the text `part` are read.
-    `follows` says that the caller will go on to `follow_new_lines`.
+    `follows` says that the caller will call `follow_new_lines` after `read_last_lines`.
 
-    The methods yield lines. They also yield errors, and then continue. The constructor raises NotFound if there is no
-    such app.
+    The methods yield lines. If a file cannot be read, they yield the error instead of raising it, and continue. The
+    constructor raises NotFound if there is no such app.
     """
 
     def __init__(self, logs: TaskLogs, id: str, names: Sequence[str], part: str, *, follows: bool) -> None:
@@ -61,10 +62,10 @@ class LogStream:
         self._running = [source for source in sources if not source.ended]
         crashed = [source for source in sources if source.crashed]
         self._initial_sources = [*self._running, *crashed] or sources[:1]
-        """The sources to begin with.
+        """The sources that `read_last_lines` shows.
 
-        They are the running tasks, plus the task that crashed recently. If there are none of these, the task that
-        exited last is used.
+        These are the running tasks, plus a task that has crashed recently. If there are no such tasks, the task that
+        exited last is shown.
         """
 
     @property
@@ -91,9 +92,9 @@ class LogStream:
                 # report that, because the task is tried again later.
                 if not self._follows or not source.task.young:
                     yield add_advice(error)
-                # The sandbox of an ended task may have been deleted. That does not make the command fail if other tasks
-                # are running. For any other error, set the count to the limit. The command then fails, but the error is
-                # not reported again.
+                # The sandbox of an ended task may have been deleted. If other tasks are running, just drop that task.
+                # Any other error must make `has_failed` true, so it is counted. The count jumps to
+                # `FAILURES_BEFORE_REPORT`, so that `_report_if_persistent` does not report the error a second time.
                 if self._running and source.ended:
                     self._readers.pop(source, None)
                 else:

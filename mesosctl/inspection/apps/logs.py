@@ -23,7 +23,7 @@ from mesosctl.transport import TransportError
 
 STREAMS = ("stdout", "stderr")
 RECENT_SECONDS = 600.0
-"""For how many seconds after a crash the crashed task's output is shown besides the running tasks' output."""
+"""For this many seconds after a crash, the crashed task's output is shown along with the running tasks' output."""
 EXCERPT_LINES = 12
 EXCERPT_COLUMNS = 300
 
@@ -33,7 +33,10 @@ class LogSource:
     """A task whose output can be read: an instance of an app, or one container of a pod."""
 
     task: Instance
-    """The task's id (`task.task`), host and agent. The class `Instance` is used even for one container of a pod."""
+    """The task's host and agent, and its id in `task.task`.
+
+    The class `Instance` is used for this even if the task is only one container of a pod's instance.
+    """
     container: str = ""
     ended: bool = False
     crashed: bool = False
@@ -91,7 +94,9 @@ class TaskLogs:
         self._get_agents = agents
         self._direct = direct
         self._reads_through_marathon = False
-        """Whether files are read through Marathon. `list_sources` finds that out."""
+        """Whether files are read through Marathon. `list_sources` sets this flag, so call that method before
+        `open_file`.
+        """
 
     def list_sources(self, id: str) -> list[LogSource]:
         """Return the app's current tasks, followed by its ended tasks, the newest first. Raises NotFound.
@@ -114,7 +119,7 @@ class TaskLogs:
         failure = state.failure
         is_worth_showing = failure and (state.crash_loop or not state.instances or failure.age < RECENT_SECONDS)
         if listed is None:
-            # This Marathon does not serve logs. The only ended task that it reports is the last one that failed.
+            # This Marathon does not serve logs. Of the ended tasks, it only reports the task that failed last.
             ended: list[LogSource] = []
             if failure and failure.agent:
                 ended.append(LogSource(failure.instance, ended=True, crashed=bool(is_worth_showing)))
@@ -169,8 +174,8 @@ def add_advice(error: MesosctlError) -> MesosctlError:
 class _MarathonTail:
     """Reads a task's stdout or stderr through Marathon. It implements `FileTail`.
 
-    If Marathon refuses the first request, this class reads from the agent instead. Marathon may refuse because the
-    agents require credentials that it does not have.
+    If Marathon refuses the first request, this class reads from the agent instead. Marathon may refuse because it lacks
+    the credentials that the agents require.
     """
 
     def __init__(
@@ -201,7 +206,8 @@ class _MarathonTail:
             except MarathonError as refusal:
                 if self._offset is None:  # this was the first request
                     return self._fall_back_to_agent(refusal, Tail.more)
-                # Do not lose what has been read. If the error persists, the next call raises it.
+                # Return the lines that this call has already read, because raising would lose them. If the error
+                # persists, the next call raises it.
                 if lines:
                     return lines
                 raise

@@ -30,7 +30,7 @@ def suggest_ids_if_not_found(connection: ClusterConnection, id: str) -> Iterator
     try:
         yield
     except NotFound as error:
-        # The client only adds advice to a NotFound if the server is not a Marathon at all. Keep that advice.
+        # A NotFound already has advice (`fix`) if the server is not a Marathon at all. Keep that advice.
         if error.fix:
             raise
         try:

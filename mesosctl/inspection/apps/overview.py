@@ -1,8 +1,8 @@
 """Builds the rows of `mesosctl nodes` and `mesosctl tasks`: a cluster's agents and tasks, with their resources.
 
-Each row has both the amount that Mesos has allocated and the amount that is really in use. The data come from the Mesos
-master. The inventory and Marathon add details, if they are available. CPU is counted in processors, and memory and disk
-in MB. None means that a value is unknown.
+For each resource, a row has both the amount that Mesos has allocated and the amount that is really in use. The data
+come from the Mesos master. The inventory and Marathon add details, if they are available. CPU is counted in processors,
+and memory and disk in MB. None means that a value is unknown.
 """
 
 from __future__ import annotations
@@ -104,16 +104,16 @@ class TaskOverview:
         if not match:
             return self.id
         _, uuid_start, container = match.groups()
-        # An app's task id can end in a number where a pod's task id has the container's name.
+        # The third group is not always a container's name. In an app's task id it can be a number, which is left out.
         return f"{uuid_start} {container}" if container and not container.isdecimal() else uuid_start
 
 
 class Overview:
     """The agents and the active tasks that a master knows.
 
-    The constructor fetches them, and may raise MesosctlError. `cluster` is the cluster that the inventory declares, if
-    there is an inventory. `to_agent` is a function that connects directly to an agent. It is used to measure usage if
-    the master cannot collect the measurements.
+    The constructor fetches the agents and tasks, and may raise MesosctlError. `cluster` is the cluster that the
+    inventory declares, or None without an inventory. `to_agent` is a function that connects directly to an agent. That
+    function is only used to measure usage, if the master cannot collect the measurements.
     """
 
     def __init__(self, master: Master, cluster: DeclaredCluster | None, to_agent: Connect | None = None) -> None:
@@ -134,7 +134,7 @@ class Overview:
         self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
     def list_agent_rows(self) -> list[AgentOverview]:
-        """Return a row for each agent that the master knows, and for each agent of the inventory that is missing."""
+        """Return a row for each agent that the master knows, and for each agent that only the inventory lists."""
         usage = self._measure_usage(list(self._agents), containers=False)
         task_counts = Counter(task.agent_id for task in self._tasks)
         # Only a registered agent has an `endpoint`, its address and port.
@@ -238,7 +238,7 @@ class Overview:
         return self._inventory_names[id] or agent.hostname
 
     def _make_task_row(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
-        """Return a task's row, without measured usage. Its app, and perhaps its health, come from `instances`."""
+        """Return a task's row, without measured usage. `instances` has Marathon's view of the task's app and health."""
         app, instance = (instances or {}).get(task.id, (None, None))
         # If Marathon has not listed the task, derive the app from the task's id.
         if not app and "marathon" in task.framework and (match := _MARATHON_TASK.match(task.id)):
@@ -325,8 +325,9 @@ def filter_tasks(
 def sort_rows(rows: Iterable[Row], key: str) -> list[Row]:
     """Return the rows sorted by the column `key`, and then by host.
 
-    For a resource, the largest usage comes first, and then the largest allocation. The key `tasks` puts the agent with
-    the most tasks first, and `age` the youngest task. Text is sorted naturally, so that `h2` comes before `h10`.
+    A resource column is sorted by usage and then by allocation, the largest first. The column `tasks` puts the agent
+    with the most tasks first. The column `age` puts the youngest task first. Text is sorted naturally, so that `h2`
+    comes before `h10`.
     """
 
     def make_natural_key(text: str | None) -> list[str]:

@@ -4,10 +4,11 @@ Three kinds of ports are required: ports that were open before the release, port
 port that the user has passed to `app run --port`. A command that deploys an app keeps waiting while a required port is
 closed.
 
-Marathon probes the ports, so a CI job needs no connection to the agents. But the client remembers which ports were open
-before the release, because Marathon would forget that if its leader changed.
+Marathon tests the ports, so the machine that runs the command needs no connection to the agents. But the command itself
+remembers which ports were open before the release, because Marathon would forget that if its leader changed.
 
-Only mesosctl's own Marathon reports ports, from version 0.5 on. With any other Marathon, no port is required.
+Only mesosctl's own Marathon reports the state of ports, from version 0.5 on. With any other Marathon, no port is
+required.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from mesosctl.support.polling import wait_until
 from mesosctl.transport import TransportError
 
 _PROBE_SECONDS = 3.0
-"""How long to wait for Marathon's first probes. This is longer than the timeout of one probe."""
+"""How long to wait until Marathon has tested each port once. This is longer than the timeout of one test."""
 _UNKNOWN_PORT = AppPort(index=0, state=PortState.PENDING)
 """A placeholder for ports whose state Marathon has not reported yet."""
 
@@ -55,9 +56,10 @@ class RequiredPorts:
         wait_until(poll_ports, timeout=_PROBE_SECONDS, interval=0.05)
 
     def list_awaited_ports(self, app: AppState) -> list[AppPort]:
-        """Return the app's required ports that are closed, or that have not been probed yet.
+        """Return the app's required ports that are closed, or that Marathon has not tested yet.
 
-        The list is empty until all instances of the app are running and healthy. Before that, the ports do not matter.
+        The list is empty until all instances of the app are running and healthy, because the command has to wait for
+        that anyway.
         """
         if not (app.ready and app.addresses):
             return []
@@ -79,9 +81,9 @@ class RequiredPorts:
         return [(port.name, port.state) for port in ports] == [("default", PortState.CLOSED)]
 
     def _fetch_ports(self, app: AppState) -> Sequence[AppPort]:
-        """Return the app's ports.
+        """Return the app's ports, asking Marathon at most once for each poll of the waiting command.
 
-        Each poll of the waiting command creates a new `AppState`. Marathon is asked only once for each such object.
+        Each poll creates a new `AppState`, so the identity of `app` shows whether the stored ports are from this poll.
         """
         fetched_for, ports = self._latest.get(app.id, (None, ()))
         if fetched_for is not app:

@@ -25,9 +25,10 @@ def list_secrets(connection: ClusterConnection) -> list[SecretStatus]:
 
 
 def fetch_visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
-    """Return the secrets that the user may see, or none if Marathon does not support them or refuses to list them.
+    """Return the secrets that the user may see.
 
-    Raises TransportError or Unavailable if Marathon cannot be asked.
+    The result is empty if Marathon does not support secrets, or refuses to list them. Raises TransportError or
+    Unavailable if Marathon cannot be asked.
     """
     return tuple((_try_listing_secrets(marathon) or {}).values())
 
@@ -45,8 +46,8 @@ def find_outdated_secrets(marathon: MarathonClient, ids: Collection[str]) -> dic
 def find_unusable_secrets(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
     """Return a violation for each secret that a definition refers to, and that Marathon would refuse to provide.
 
-    Such a secret is missing, or is stored but unusable (`secret.problem`). The list is empty if the user may not list
-    secrets.
+    Marathon refuses a secret that is missing. It also refuses a stored secret that is unusable, and `secret.problem`
+    then gives the reason. The list is empty if the user may not list secrets.
     """
     secrets = _try_listing_secrets(marathon)
     if secrets is None:
@@ -60,7 +61,7 @@ def find_unusable_secrets(marathon: MarathonClient, spec: RunSpec) -> list[Viola
 
 
 def _try_listing_secrets(marathon: MarathonClient) -> dict[str, SecretStatus] | None:
-    """Return the secrets by name, or None if Marathon refuses the request. A temporary outage is raised."""
+    """Return the secrets by name, or None if Marathon refuses the request. Raises Unavailable during an outage."""
     try:
         return SecretClient(marathon).secrets()
     except Unavailable:
