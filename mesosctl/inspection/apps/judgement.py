@@ -81,7 +81,7 @@ class Judgement:
 
     def check(self, snapshot: Snapshot) -> None:
         """Raise ReleaseFailed if the symptoms of any app in this snapshot show that its release has failed."""
-        observed = self._observer.observe(snapshot)
+        derived_symptoms = self._observer.observe(snapshot)
         if snapshot.outage:  # Marathon did not respond, so the snapshot is out of date.
             return
 
@@ -90,8 +90,8 @@ class Judgement:
             if app.waits_for == WaitsFor.OTHER_APPS:
                 continue
 
-            measured = app.diagnosis.symptoms if app.diagnosis else None
-            symptoms = observed[id] if measured is None else measured
+            reported_symptoms = app.diagnosis.symptoms if app.diagnosis else None
+            symptoms = derived_symptoms[id] if reported_symptoms is None else reported_symptoms
             if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
