@@ -27,7 +27,7 @@ class ExecResult:
     status: int | None = None
     """Exit status, or None if the command did not start or finish."""
     lines: list[str] = field(default_factory=list)
-    """The lines of its output, with secrets masked."""
+    """The lines of the command's output, with secrets masked."""
 
 
 def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
@@ -50,6 +50,7 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
 
         connection, timeout = run.connection(host), run.options.host_timeout
         result.status = run_command(connection, host.name, command, handle_line, joined=True, timeout=timeout).status
+        # `run.on_hosts` catches this error, and records the host as failed in the report.
         if result.status:
             raise TransportError(EXIT_STATUS, f"exited with status {result.status}", host=host.name)
 

@@ -9,6 +9,9 @@ unfinished, an empty file on the operator's machine remembers the host's name. T
 
 With `--force` the host counts as lost: it is never contacted, and its tasks and volumes are given up. `mesosctl
 replace` uses the functions of this module too.
+
+A `context` gives access to the cluster. `context.on(host)` is a copy that acts on only one host, and
+`context.with_inventory(text)` is a copy for the cluster that an edited inventory declares.
 """
 
 from __future__ import annotations
@@ -62,13 +65,15 @@ class Departure(Update):
 
     host: Host
     force: bool
-    """The host is lost for good, and is not contacted."""
+    """Whether the host is lost for good, and is therefore not contacted."""
     inventory: bytes
     """The text of the inventory without the host."""
     zookeeper_members: Sequence[str]
     """The names of the ZooKeeper servers that stay."""
     moves: Moves | None = None
-    """How the host's tasks will move to other agents. None if the host has no agent that is known to a master."""
+    """How the host's tasks will move to other agents. None if the host has no agent, or if no master knows its
+    agent.
+    """
     holdings: Sequence[Holdings] = ()
     """The tasks and volumes on the host's agent. Empty if the host is not contacted."""
     volumes: VolumePlan = field(default_factory=VolumePlan)
@@ -93,8 +98,8 @@ class Departure(Update):
     def interrupted(self) -> set[str]:
         """The ids of the apps and pods that lose instances without a replacement.
 
-        An app that moves together with its volumes is left out. mesosctl therefore checks afterwards that such an app
-        works again.
+        After the operation, mesosctl checks that all other apps still work. An app that moves together with its volumes
+        is not included here, so it is checked too.
         """
         killed = self.moves.killed if self.moves else set()
         unplanned = {task.app for task in self.unplanned_tasks}
@@ -112,7 +117,9 @@ class Remove(Operation[Departure, Outcome]):
     meter: Meter = show_no_progress
     """Reports the progress of copying a volume."""
     inventory: bytes | None = None
-    """The text of the inventory as it was with the host. Set only if the file no longer lists the host."""
+    """The text of the inventory with the host still in it. Set only if the host has already been deleted from the
+    file.
+    """
     action = "remove"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
@@ -148,7 +155,7 @@ class FinishDeparture(Operation[Update, Outcome]):
     name: str
     """The name of the host that has left."""
     may_shrink = True
-    """Accept an inventory in which all hosts but a single server have been deleted."""
+    """Accept an inventory that is down to a single server, although the cluster's hosts still remember more servers."""
 
     def plan(self, context: ClusterReader) -> Update:
         plan = plan_steps(context, workflow.build_bootstrap_steps(context.limit), "Make these changes?")
@@ -179,9 +186,9 @@ def plan_departure(
 ) -> Departure:
     """Return the plan for a host to leave the cluster. Raises RefusedError if the host cannot leave.
 
-    `force` means that the host is lost. The last two arguments are for `mesosctl replace`, which adds a new host first.
-    `successor` is the name of the new host. `inventory` is the text that the inventory file will have once the new host
-    is added. By default, the file's present text is used.
+    `force` means that the host is lost. `inventory` is the text of the inventory from which the host is to be deleted.
+    By default, the file's present text is used. `mesosctl replace` adds a new host first. It passes the text with that
+    new host, and the new host's name as `successor`.
     """
     path = context.cluster.path
     text = edit.without_host(path, host.name, inventory)
@@ -242,8 +249,8 @@ def dry_run_inventory(context: ClusterReader) -> Report:
 def plan_implicit_upgrade(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
     """Return the change of software version that applying the inventory would cause, or None if there is none.
 
-    The plan announces such a change, but does not refuse it. A refusal would tell the operator to run `mesosctl
-    upgrade` first, and that command may itself be refused until a lost server has been replaced.
+    Other commands refuse such a change, and tell the operator to run `mesosctl upgrade` first. A removal only announces
+    the change, because `mesosctl upgrade` may itself be refused until a lost server has been replaced.
     """
     if not implicit.may_be_due(context):
         return None
@@ -329,7 +336,8 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
         # Move the volumes that were created during the drain.
         volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)
 
-    # Stop rather than give up more volumes than the operator has confirmed.
+    # Volumes that are still on the host are about to be given up. Raise an error if these are more than the operator
+    # has confirmed.
     if plan.moves_volumes:
         volume_moves.plan_giving_up(context, host).check_against(plan.volumes, host.name, "run this again")
     agent_hostnames = volume_moves.list_agent_hostnames(context.cluster, host)

@@ -1,6 +1,6 @@
-"""The operation behind `mesosctl replace`, in which a new host takes the place of a failing or lost one.
+"""The operation behind `mesosctl replace`, in which a new host takes the place of a failing or lost host.
 
-The new host is added to the inventory with the roles of the old one, and is set up. The old host then leaves as with
+The new host is added to the inventory with the old host's roles, and is set up. The old host then leaves as with
 `mesosctl remove` (see `remove.py`). With `--force` the old host counts as lost: it is never contacted, and the two
 hosts are swapped in one edit of the inventory.
 """
@@ -48,9 +48,10 @@ class Replace(Operation[Succession, Outcome]):
     action = "replace"
 
     def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
-        """`removal` describes the old host. `new` is the new host as the operator typed it, such as `NAME=ADDRESS`.
+        """Prepare to replace the host that `removal` describes.
 
-        Raises UsageError if `new` cannot be used, for example because the inventory already lists that host.
+        `new` is the new host as the operator typed it, such as `NAME=ADDRESS`. Raises UsageError if `new` cannot be
+        used, for example because the inventory already lists that host.
         """
         self._removal = removal
         self._new = _parse_new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
@@ -68,7 +69,7 @@ class Replace(Operation[Succession, Outcome]):
         """Plan the joining of the new host and the departure of the old one."""
         old, force = self._removal.host, self._removal.force
         text = self._edit_inventory(context.cluster)
-        # `joined` is the context of the cluster as it will be with the new host.
+        # Plan for the cluster as it will be with the new host.
         joined = context.with_inventory(text)
         new = joined.cluster.host(self._new.name)
 
@@ -140,10 +141,10 @@ class Replace(Operation[Succession, Outcome]):
         return Outcome()
 
     def _select_resolving_servers(self, joined: ClusterReader) -> list[Host]:
-        """Return the servers that must be asked for their facts again, so that they resolve the new host's name.
+        """Return the servers that must be contacted again, to report the IP address of the new host's name.
 
-        A server is a host that runs ZooKeeper, a master or Marathon. The list is empty if the new host was given by its
-        IP address.
+        A server is a host that runs ZooKeeper, a master or Marathon. `joined` is the context with the new host. The
+        list is empty if the new host was given by its IP address.
         """
         if is_address(self._new.address):
             return []
@@ -157,7 +158,10 @@ class Replace(Operation[Succession, Outcome]):
         )
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
-        """Return the text of the inventory with the new host. If the old host is lost, it is moved to `lost_hosts`."""
+        """Return the text of the inventory with the new host.
+
+        If the old host is lost, the text lists the old host only under `lost_hosts`.
+        """
         old, force = self._removal.host, self._removal.force
         text = self._removal.inventory or edit.read(cluster.path)
 
@@ -184,9 +188,9 @@ class Replace(Operation[Succession, Outcome]):
 def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> GivenHost:
     """Parse the new host as it was given on the command line. Raises UsageError if the host cannot be added.
 
-    The new host's name and address must not be in the inventory yet. The exception is a host that was added for this
-    very replacement, by an interrupted run or by the operator. `was_swapped` means that the inventory file no longer
-    lists the `old` host.
+    The new host's name and address must not be in the inventory yet, unless the host was added for this very
+    replacement. An interrupted run or the operator may have done that. `was_swapped` means that the inventory file no
+    longer lists the `old` host.
     """
     # An inventory has one of two forms. It lists the hosts' addresses by role (`has_role_lists`), or it gives each host
     # a name and settings.
@@ -198,7 +202,8 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
             fix=f"specify only NAME=ADDRESS; or add the host to the inventory, bootstrap, and then remove {old}",
         )
 
-    # Several hosts can be behind one address that forwards an SSH port to each. The port then tells them apart.
+    # Several hosts can be behind one address, which forwards a different SSH port to each host. The port then tells the
+    # hosts apart, and becomes part of the new host's default name.
     destinations = {host.name: get_ssh_destination(host) for host in cluster.hosts}
     ports_at_address = {name: ssh.port for name, (address, ssh) in destinations.items() if address == target.address}
     is_forwarded = target.port != Ssh().port and bool(ports_at_address or is_loopback(target.address))
@@ -220,9 +225,9 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
 
 
 def _scan_unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
-    """Scan the host's SSH host keys, and return those that are not known yet.
+    """Scan the host's SSH host keys, and return the keys that are not known yet.
 
-    Raises MesosctlError if the host does not answer, or if its key differs from the known one.
+    Raises MesosctlError if the host does not answer, or if it presents a key that differs from its known key.
     """
     results = scan(cluster, [host])
     for result in results:
@@ -236,8 +241,8 @@ def _scan_unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
 def _make_changed_key_error(cluster: Cluster, result: HostKeyScan) -> MesosctlError:
     """Return the error for a new host whose SSH host key differs from the known key.
 
-    The error does not suggest `hosts trust --replace`. That command works only for hosts that are in the inventory
-    already.
+    The usual remedy, `mesosctl hosts trust --replace`, works only for hosts that are already in the inventory. So the
+    error suggests other remedies.
     """
     assert result.key
     what = f"its SSH host key has changed, or is revoked: it presents {result.key.fingerprint}"

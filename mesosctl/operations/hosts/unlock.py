@@ -49,7 +49,9 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        """Return no hosts, because mesosctl would otherwise try to lock them before this operation."""
+        """Return no hosts. mesosctl locks the returned hosts before an operation, and that would fail on a locked
+        host.
+        """
         return ()
 
     def plan(self, context: ClusterReader) -> UnlockPlan:
@@ -58,10 +60,11 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
         Raises RefusedError if the holder of a lock is still alive on this machine, or still has a program running on a
         host.
         """
-        # This `run` is not the holder. It is our own set of SSH connections, and `run.alive` lists the hosts that have
-        # not failed.
+        # The variable `run` is this command's own set of SSH connections, and not the run that holds the locks.
+        # `run.alive` lists the hosts that have not failed.
         with context.open_run() as run:
-            # If the host is locked, this script reports the holder under the key `held_by`.
+            # The shell function `read_lock` succeeds if the host is locked. In that case `say_holder` prints the holder
+            # under the key `held_by`.
             answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
         texts = {host.name: answers[host.name].first("held_by") for host in run.alive}
         holders = {name: Holder.parse(text) for name, text in texts.items() if text}
@@ -98,7 +101,8 @@ def _release_locks(run: Run, holders: Mapping[str, Holder]) -> None:
     """Release each host's lock, if it still belongs to the holder that the plan has shown.
 
     A lock stays if another run has taken it since the plan was made. A lock also stays if its holder has started a
-    program in the meantime. In that second case, the host is reported as failed.
+    program in the meantime. In that second case the script prints the holder under `held_by`, and the host is reported
+    as failed.
     """
     answers = probe.ask(run, "unlock", lambda host: build_unlock_script(holders[host.name].run))
     for host in run.alive:

@@ -1,7 +1,8 @@
-"""Writes the warnings that `mesosctl stop-cluster` prints before it asks for confirmation.
+"""Composes the warnings that `mesosctl stop-cluster` prints before it asks for confirmation.
 
 An "outage" is something that stops working at once. A "deadline" is a time by which the services must be back, because
-running tasks are killed after it. Throughout, `stopping` has the hosts whose services will be stopped.
+running tasks are killed after that time. Throughout, `stopping` has the hosts whose services will be stopped, and
+`facts` has what each host has reported about itself.
 """
 
 from __future__ import annotations
@@ -78,11 +79,11 @@ def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts:
 
 
 def _estimate_recovery_timeout(facts: Facts) -> float:
-    """Return the recovery timeout, in seconds, of a task for which the agent has recorded none.
+    """Estimate the recovery timeout, in seconds, of a task whose timeout the agent has not recorded.
 
-    The estimate is the agent's present `recovery_timeout` flag, unless that flag is missing or practically endless
-    (`FOREVER_SECONDS`). A task without a record was started by Apache Mesos or by an older mesosctl release, before the
-    endless timeout was introduced.
+    Such a task was started by Apache Mesos or by an older mesosctl, which had no endless timeout (`FOREVER_SECONDS`).
+    The estimate is normally the agent's present `recovery_timeout` flag. If that flag is endless, it must have been set
+    after the task started, so the old default is used. The old default is also used if the flag is missing.
     """
     flag = facts.mesos.agent.flags.get("recovery_timeout", "") if facts.mesos.agent else ""
     seconds = parse_duration_seconds(flag)

@@ -60,8 +60,8 @@ def announce_member_changes(run: ApplyingRun, changes: Sequence[MemberChange]) -
 def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberChange], mode: Mode) -> Cluster:
     """Make the changes one after the other, and return the cluster with the resulting members.
 
-    If all changes succeed, the result is `cluster`, as the inventory declares it. If a server fails, the remaining
-    changes are left to the next run.
+    Each change adds or removes one server. If all changes succeed, the result is `cluster`, as the inventory declares
+    it. If a server fails, the remaining changes are left to the next run.
     """
     for change in changes:
         if not _MembershipChange(run, change, mode).carry_out():
@@ -110,7 +110,8 @@ def _note_unfinished_change(run: ApplyingRun, host: str, reached: Cluster) -> No
 class _Reconfiguration:
     """Reconfigures ZooKeeper servers by adding stages to a run. `title` becomes part of the stages' names.
 
-    A stage applies "resources" to hosts. A resource is a desired state, such as a file's content or a running service.
+    A "run" is one pass of mesosctl over the hosts, and each of its stages applies "resources" to hosts. A resource is a
+    desired state, such as a file's content or a running service.
     """
 
     def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
@@ -183,8 +184,8 @@ class _MembershipChange(_Reconfiguration):
             return False
 
         if self._change.joins:
-            # The new server starts first. The longer list may need a larger majority. The old servers alone would lack
-            # that majority while one of them restarts.
+            # The new server starts first. With one more member, the majority may be larger, as in going from 3 to 4.
+            # Without the new server's vote, the old servers would lack that majority while one of them restarts.
             return self.configure_servers(after, [host]) and self.configure_servers(after, _list_members(after))
 
         staying = [name for name in members if name != host]
@@ -194,17 +195,18 @@ class _MembershipChange(_Reconfiguration):
             return self.configure_servers(after, staying)
 
         if len(staying) == 2:
-            # Stop the leaving server first. A server whose list has two members cannot follow a leader whose list has
-            # three. So the first server to be restarted would miss what is written meanwhile, and the second could not
-            # serve without the first.
+            # Going from three servers to two, stop the leaving server first. A server whose list has two members cannot
+            # follow a leader whose list has three. If the leaving server kept running, the other two would keep writing
+            # without the first restarted server. That server would fall behind, and the second restarted server could
+            # not serve without it.
             return self._retire_server(host) and self.configure_servers(after, staying)
 
-        # A leaving leader hands over first. A restarted server follows only a leader that is on its new list, so it
-        # would otherwise stay out of the quorum.
+        # If the leaving server is the leader, it hands over the leadership first. A restarted server follows only a
+        # leader that is on its new list, and would otherwise stay out of the quorum.
         if len(staying) > 1 and self._run.facts[host].zookeeper.mode == "leader":
             server = service.resources(before, before.host(host), self._run.facts[host])
             self._apply_stage(before, {host: [_make_handover_command(), *server]})
-        # The leaving server is stopped last, because servers with the old list may need its vote while another one
+        # The leaving server is stopped last, because servers with the old list may need its vote while another server
         # restarts.
         return self.configure_servers(after, staying) and self._retire_server(host)
 
@@ -227,8 +229,9 @@ def _list_members(cluster: Cluster) -> list[str]:
 def _make_handover_command() -> Command:
     """Return a resource that makes ZooKeeper restart, so that the other servers elect another leader meanwhile.
 
-    The command itself does nothing, but its `notify` requests the restart. The command is skipped if a restart is
-    pending already, which the file in `dirty/` shows.
+    A `Command` is applied if its `check` fails, and then requests a restart of the services in `notify`. This command
+    does nothing except request that restart. The check succeeds if a restart is pending already, which the file
+    `dirty/zookeeper` shows.
     """
     return Command(
         name="leadership handover",
@@ -242,5 +245,6 @@ def _make_membership_check(cluster: Cluster) -> Command:
     """Return a resource that waits until the server is a member of the quorum."""
     # ZooKeeper's `srvr` command prints a mode, such as leader or follower, only while the server is in a quorum.
     check = f"{service.build_srvr_command(cluster)} | grep -q '^Mode: '"
+    # Repeat the check once a second, and exit with 0 as soon as it succeeds. After the last attempt, exit with 1.
     wait = f"for _ in $(seq {service.READY_TIMEOUT}); do ! {{ {check}; }} || exit 0; sleep 1; done"
     return Command(name="member of the ensemble", check=check, apply=f"{wait}; exit 1")

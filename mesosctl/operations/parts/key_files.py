@@ -68,12 +68,13 @@ def ensure_keys(cluster: Cluster) -> Keys:
 def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
     """Return the keys for a command whose purpose is not to change keys, such as `bootstrap`.
 
-    Such a command creates an operator's key only on the first control machine of a cluster. Otherwise a CI job would
-    leave a new key on the hosts each time. Without `store`, no file is written, and placeholders stand for the keys
-    that would be created.
+    Such a command creates an operator's key only on the first control machine of a cluster. If every new machine got a
+    key, a CI job would leave a new key on the hosts each time it ran. Without `store`, no file is written, and
+    placeholders stand for the keys that would be created.
     """
     keys = cluster.keys
-    # Another control machine has set up the hosts. Create no key, and only copy the nodes' key from the masters.
+    # If this machine has no operator's key but the hosts have one, another control machine has set up the hosts. Create
+    # no key, and only copy the nodes' key from the masters.
     if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
         # `merge_keys_from_hosts` copies the nodes' key only if `node_public` is not empty, so fill in a placeholder.
         keys = replace(keys, node_public=keys.node_public or PLACEHOLDER_KEYS.node_public)
@@ -134,7 +135,7 @@ def read_keys(cluster: Cluster) -> Keys:
 
 
 def stage_rotation(cluster: Cluster) -> Keys:
-    """Create the successors of both keys, unless an interrupted rotation has left some.
+    """Create the successors of both keys. Successors that an interrupted rotation has left are reused.
 
     Returns the keys in use, but each public field has two lines: the present key and its successor.
     """
@@ -173,17 +174,19 @@ def adopt_staged_keys(cluster: Cluster) -> Keys:
 def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
     """Return the cluster's keys, completed with what the hosts have reported (`facts`).
 
-    This adds the revoked keys and the keys of other operators, and chooses the nodes' key. If a master has the same
-    nodes' key as this machine, that key stays. Otherwise the key that most masters have is chosen, and with `store` it
-    is saved in the state folder. A revoked key is never chosen. If `cluster.keys` has no nodes' key at all, the result
-    has none either.
+    The result also has the revoked keys, and the keys of other operators (`colleagues`).
+
+    The nodes' key is chosen as follows. If a master has the same nodes' key as this machine, that key stays. Otherwise
+    the key that most masters have is chosen, and with `store` it is saved in the state folder. A revoked key is never
+    chosen. If `cluster.keys` has no nodes' key at all, the result has none either.
     """
     keys = replace(cluster.keys, replaced=list_revoked_keys(cluster), colleagues=_find_colleague_keys(cluster, facts))
     replaced = {extract_key(line) for line in keys.replaced.splitlines()}
 
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
-        # A master reports its nodes' key only if the key differs from this machine's copy.
+        # A master sends the content of its nodes' key only if the key differs from this machine's copy. So a master
+        # that has a key but sends none has our key.
         has_our_key = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
         if has_our_key and extract_key(keys.node_public) not in replaced:
             return keys
@@ -280,8 +283,8 @@ def remove_keys(cluster: Cluster) -> None:
 def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
     """Return the operators' keys that all servers (the hosts with ZooKeeper or a master) accept.
 
-    A key that only some servers have is left out. It may have been removed from the others while these servers were
-    down.
+    A key that only some servers have is left out. The key may have been revoked, and those servers may have missed its
+    removal because they were down.
     """
     keys_of_servers: list[tuple[str, ...]] = []
     for host in servers(cluster):

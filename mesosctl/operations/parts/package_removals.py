@@ -1,9 +1,11 @@
 """Predicts which other packages would be removed or upgraded when mesosctl installs its packages on a host.
 
 Before anything is changed, `package_removals.sh` asks each host's package manager what the installation would do. The
-answer is based on the package lists that the host has already downloaded, so it cannot cover a package that is missing
-from these lists. The real installation may then remove only the packages whose removal was predicted and accepted by
-the operator.
+package manager uses the package lists that the host has already downloaded. For a package that is missing from these
+lists, nothing can be predicted, and the package is reported as "unforeseen".
+
+The real installation may remove a package only if its removal was predicted, and the operator has accepted that
+removal.
 """
 
 from __future__ import annotations
@@ -87,10 +89,10 @@ def parse_answer(answer: PrintedValues) -> PackageFacts:
 
 
 def allow_predicted_removals(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
-    """Return the resources (desired states), with permission to remove the packages whose removal was predicted.
+    """Return the resources, with permission to remove the packages whose removal was predicted.
 
-    The permission is safe to give here. A safety check has already stopped the run unless the operator has accepted
-    these removals.
+    A resource is a desired state on a host, such as a set of installed `Packages`. The permission is safe to give here,
+    because a safety check stops the run earlier unless the operator has accepted these removals.
     """
     removed = facts.packages.removed if Extra.PACKAGES.is_in(facts) else ()
     if not removed:

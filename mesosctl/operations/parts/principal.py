@@ -4,6 +4,9 @@ The principal is the name under which a framework authenticates to the masters. 
 subscribes again with another principal. The leading master learns the old principal from Marathon itself or, after a
 restart, from the agents that run Marathon's tasks. So the Marathons and the agents are stopped, and the leading master
 is restarted. Marathon then registers before the agents do, and the agents take over its new principal.
+
+A `run` holds the connections to the hosts. Work on a host is described by "resources", such as a `Command`. A command's
+`apply` script runs if its `check` script fails.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ STAGE = MARATHON.stage
 AUTO_START_SECONDS = 300
 """After how many seconds a stopped agent starts by itself, in case mesosctl dies.
 
-This is well within the 15 minutes that executors wait for their agent before they kill their tasks.
+This time is well within the 15 minutes that executors wait for their agent before they kill their tasks.
 """
 AUTO_START_FILE = "/run/mesosctl-agent-away"
 """The file that exists on an agent's host while that automatic start is pending."""
@@ -137,13 +140,16 @@ def _resources_to_stop_marathon(run: ApplyingRun, cluster: Cluster, host: Host) 
 def _resources_to_stop_agent(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
     """Return the commands that stop the host's agent, and that start it again after `AUTO_START_SECONDS`.
 
-    A background process on the host waits and then starts the agent, so the agent returns even if mesosctl dies.
-    Deleting `AUTO_START_FILE` cancels the start.
+    Each stop command gets a prefix with two steps. First, the shell writes its own PID (`$$`) to `AUTO_START_FILE`.
+    Second, it starts a detached background process, and passes the same PID to that process as `$0`.
+
+    The background process sleeps. If the file then still contains that PID, the process deletes the file and starts the
+    agent. So the agent returns even if mesosctl dies, and deleting the file cancels the start.
     """
     facts = run.facts[host.name]
     start = f"systemctl start {AGENT.service}" if facts.init == "systemd" else f"/etc/init.d/{AGENT.service} start"
-    # The shell that stops the agent writes its PID to the file, and passes the same PID to the background process as
-    # `$0`. The process acts only if the two still match. So a process left by an earlier attempt does nothing.
+    # The script of the background process. Comparing the PIDs makes sure that a process left by an earlier attempt does
+    # nothing.
     later = f'sleep {AUTO_START_SECONDS}; [ "$(cat {AUTO_START_FILE})" != $0 ] || {{ rm {AUTO_START_FILE}; {start}; }}'
     return [
         replace(

@@ -1,7 +1,8 @@
 """Stores the local copy of the keys that Marathon uses to encrypt the secrets of apps.
 
-The copy is a separate file in the cluster's state folder, on the machine where mesosctl runs. It could not be a field
-of `secrets.json` in the same folder, because older mesosctl releases drop unknown fields when they rewrite that file.
+The copy is a separate file in the cluster's state folder, on the machine where mesosctl runs. The cluster's other
+secrets are in `secrets.json` in the same folder. The keys are not stored there, because older mesosctl releases drop
+unknown fields when they rewrite that file.
 """
 
 from __future__ import annotations
@@ -57,9 +58,11 @@ def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = F
 def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
     """Return the cluster with the secret keys from this machine and from the cluster's servers.
 
-    Servers are the hosts with ZooKeeper, a master or Marathon. Keys on other hosts are ignored, because root on an
-    agent must not be able to add a key. With `store`, all keys are saved on this machine, so that a copy exists before
-    the keys on any host are changed. With `create`, a first key is generated if there is none. Raises MesosctlError.
+    Servers are the hosts with ZooKeeper, a master or Marathon. `facts` has the keys that each host has reported. Keys
+    from other hosts are ignored, because an attacker who controls an agent must not be able to add a key.
+
+    With `store`, all keys are saved on this machine, so that a copy exists before the keys on any host are changed.
+    With `create`, a first key is generated if there is none. Raises MesosctlError.
     """
     servers = (
         host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server
