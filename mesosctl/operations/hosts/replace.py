@@ -70,20 +70,20 @@ class Replace(Operation[Succession, Outcome]):
         old, force = self._removal.host, self._removal.force
         text = self._edit_inventory(context.cluster)
         # Plan for the cluster as it will be with the new host.
-        joined = context.with_inventory(text)
-        new = joined.cluster.host(self._new.name)
+        context_with_new_host = context.with_inventory(text)
+        new = context_with_new_host.cluster.host(self._new.name)
 
         # The new host can be contacted now only if its SSH host key is trusted already.
-        host_keys = _scan_unknown_keys(joined.cluster, new)
-        if not host_keys:
+        untrusted_keys = _scan_unknown_keys(context_with_new_host.cluster, new)
+        if not untrusted_keys:
             # Ask the new host for its facts (what it reports about itself), and take its missing addresses from them.
-            joined.survey_hosts([new, *self._select_resolving_servers(joined)])
-            joined = joined.with_resolved_cluster()
-        joining_dry_run = remove.dry_run_inventory(joined)
-        upgrade = remove.plan_implicit_upgrade(joined, joining_dry_run)
+            context_with_new_host.survey_hosts([new, *self._select_resolving_servers(context_with_new_host)])
+            context_with_new_host = context_with_new_host.with_resolved_cluster()
+        joining_dry_run = remove.dry_run_inventory(context_with_new_host)
+        upgrade = remove.plan_implicit_upgrade(context_with_new_host, joining_dry_run)
 
         if force:
-            members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
+            members = [member.name for member in context_with_new_host.cluster.with_role(Role.ZOOKEEPER)]
             volumes = volume_moves.plan_giving_up(context, old)
             departure = remove.Departure(
                 host=old, force=True, inventory=text, zookeeper_members=members, volumes=volumes
@@ -95,40 +95,46 @@ class Replace(Operation[Succession, Outcome]):
         )
 
         question = f"Replace {old.name} by {new.name}?"
-        changes = [PlannedRun(joined, workflow.build_bootstrap_steps(joined.limit)), *departure.changes]
+        changes = [
+            PlannedRun(context_with_new_host, workflow.build_bootstrap_steps(context_with_new_host.limit)),
+            *departure.changes,
+        ]
         return Succession(
-            question=question, changes=changes, new=new, host_keys=host_keys, inventory=text, departure=departure
+            question=question, changes=changes, new=new, host_keys=untrusted_keys, inventory=text, departure=departure
         )
 
     def impact(self, plan: Succession, context: ClusterReader) -> Impact:
-        joined = context.with_inventory(plan.inventory).cluster
+        cluster_with_new_host = context.with_inventory(plan.inventory).cluster
         departure = plan.departure
-        return Impact(applies=joined, leaving=[departure.host.name], interrupted=departure.interrupted)
+        return Impact(applies=cluster_with_new_host, leaving=[departure.host.name], interrupted=departure.interrupted)
 
     def apply(self, plan: Succession, context: ClusterWriter) -> Outcome:
         """Trust and check the new host, set it up, and remove the old one."""
         old = plan.departure.host
-        joined = context.with_inventory(plan.inventory)
+        context_with_new_host = context.with_inventory(plan.inventory)
         # From now on, trust the new host's SSH host keys.
-        store(joined.cluster, plan.host_keys)
+        store(context_with_new_host.cluster, plan.host_keys)
 
         # A host can be contacted only once its key is trusted. If the key was unknown during planning, the safety
         # checks could not cover the new host, so they are made now.
-        joined.lock_hosts([plan.new], self._select_resolving_servers(joined))
-        joined = joined.with_resolved_cluster()
+        context_with_new_host.lock_hosts([plan.new], self._select_resolving_servers(context_with_new_host))
+        context_with_new_host = context_with_new_host.with_resolved_cluster()
         if plan.host_keys:
-            joined.check_steps(workflow.build_bootstrap_steps(joined.limit))
+            context_with_new_host.check_steps(workflow.build_bootstrap_steps(context_with_new_host.limit))
 
         if plan.departure.force:
             remove.abandon_lost_host(context, plan.departure)
             return Outcome()
 
-        joined = remove.write_inventory(context, old.name, plan.inventory)
-        raise_if_failed(joined.apply_steps(workflow.build_bootstrap_steps(joined.limit)), remove.RETRY_ADVICE)
+        context_with_new_host = remove.write_inventory(context, old.name, plan.inventory)
+        raise_if_failed(
+            context_with_new_host.apply_steps(workflow.build_bootstrap_steps(context_with_new_host.limit)),
+            remove.RETRY_ADVICE,
+        )
 
         # Plan the departure again, now that the new host has joined. The new plan must not lose more tasks or volumes
         # than the plan that the operator has confirmed.
-        departure = self._plan_departure(joined, plan.new)
+        departure = self._plan_departure(context_with_new_host, plan.new)
         fix = f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)
@@ -137,7 +143,7 @@ class Replace(Operation[Succession, Outcome]):
         for change in departure.changes:
             change.check()
 
-        remove.remove_host(joined, departure, self._removal.timeout, self._removal.meter)
+        remove.remove_host(context_with_new_host, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
 
     def _select_resolving_servers(self, joined: ClusterReader) -> list[Host]:
