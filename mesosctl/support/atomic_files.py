@@ -28,7 +28,7 @@ def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[B
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
 
     try:
-        # The opener reuses the descriptor. Unlike `os.fdopen`, this gives the file object its path as `name`.
+        # The opener makes `open` use the existing descriptor. Unlike `os.fdopen`, this sets `file.name` to the path.
         with open(temporary, "wb", opener=lambda name, flags: descriptor) as file:
             yield file
             if sync:

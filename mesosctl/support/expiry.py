@@ -3,8 +3,8 @@
 There are three kinds of certificate. `HOST` is a host's own certificate, and `AUTHORITY` is the certificate of the
 cluster's CA. `INGRESS` is a certificate that the cluster's load balancer (the ingress) presents to the clients of apps.
 
-This module is outside `mesosctl.model` to keep imports light. Every HTTP client needs it, and importing
-`mesosctl.model` would load the declarations of all inventory keys, even in a command that reads no inventory.
+This module is deliberately not in the package `mesosctl.model`. Every HTTP client imports this module, and importing
+that large package would slow down commands that do not need it.
 """
 
 from __future__ import annotations

@@ -59,6 +59,7 @@ def _create_methods(cls: type[Any]) -> dict[str, Callable[..., object]]:
     compared_values = attrgetter("__class__", *(member.name for member in compared_fields))
     hashed_values = attrgetter("__class__", *(member.name for member in hashed_fields))
 
+    # This stands in for `__init__` until the first instance is created, and then replaces itself by the compiled one.
     def init_first_instance(self: object, /, *args: object, **kwargs: object) -> None:
         cls.__init__ = _compile_init(cls)
         cls.__init__(self, *args, **kwargs)
@@ -121,8 +122,9 @@ def _generate_parameter(member: Field[Any]) -> str:
 
 
 def _generate_initial_value(member: Field[Any]) -> str | None:
-    """Return the source of the value that `__init__` assigns to a field, or None if `__post_init__` must set the
-    field.
+    """Return the source of the value that `__init__` assigns to a field.
+
+    Return None if the field has neither a parameter nor a default. `__post_init__` must set such a field.
     """
     name = member.name
     if member.default_factory is not MISSING:
@@ -144,8 +146,9 @@ def _refuse_change(self: object, name: str, *_: object) -> None:
 
 
 def _restore_slots(self: object, state: tuple[None, dict[str, object]]) -> None:
-    """Fill a new instance for `copy` or `pickle`. Their default method uses `__setattr__`, which raises an error
-    here.
+    """Fill in the fields of a new instance that `copy` or `pickle` has created.
+
+    By default, these modules would call `__setattr__`, which raises an error in a frozen class.
     """
     _, slots = state
     for name, value in slots.items():

@@ -1,4 +1,4 @@
-"""Helpers for text: decoding files that users have edited, making untrusted text safe to print, and wording lists."""
+"""Helpers that decode files written by users, make untrusted text safe to print, and format lists for messages."""
 
 from __future__ import annotations
 
@@ -132,7 +132,10 @@ def join_with_or(words: Sequence[str]) -> str:
 
 
 def list_some(names: Sequence[str], kind: str) -> str:
-    """Return a list of names for a message. A long list is cut off, as in `a, b, c, d, e … (120 tasks)`."""
+    """Return a list of names for a message. A long list is cut off, as in `a, b, c, d, e … (120 tasks)`.
+
+    `kind` is the plural noun for the total, here "tasks".
+    """
     return ", ".join(names[:MAX_LISTED_NAMES]) + (f" … ({len(names)} {kind})" if len(names) > MAX_LISTED_NAMES else "")
 
 
@@ -193,7 +196,7 @@ def _is_next_name(previous: str, name: str) -> bool:
 
 
 def _format_range(first: str, last: str) -> str:
-    """Return a range of names as `h1-h3`, or in the inventory's notations `10.0.0.1-3` and `node[1:3].corp`."""
+    """Return a range of names as `h1-h3`, as `10.0.0.1-3` for addresses, or as `node[1:3].corp` if text follows."""
     start, end = (re.fullmatch(r"(.*?)(\d+)(\D+)", name) for name in (first, last))
     if start and end:
         return f"{start[1]}[{start[2]}:{end[2]}]{start[3]}"

@@ -1,8 +1,9 @@
 """Drafts an inventory for a cluster that was set up by hand, for `mesosctl init --from`.
 
-The operator lists some hosts, and mesosctl makes a "survey" of each: it reads the host's running services and
-configuration files. From the surveys, `draft_inventory` derives each host's name and roles, and the cluster's settings.
-It also adds any other hosts that the configuration mentions.
+The inventory is the YAML file that describes a cluster to mesosctl. The operator lists some hosts, and mesosctl makes a
+"survey" of each: it reads the host's running services and configuration files. From the surveys, `draft_inventory`
+derives each host's name and roles, and the cluster's settings. It also adds any other hosts that the configuration
+mentions.
 
 The result is a `Draft`. `Draft.hosts` has the inventory's keys for each host, and `Draft.values` has all other keys.
 Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
@@ -144,8 +145,8 @@ def _choose_host_name(
     """Return the host's name for the inventory.
 
     This is normally the name that the operator gave, or else the host's own host name. But a host with an agent gets
-    the name that the agent is registered under, because another name would make Mesos treat it as a new agent.
-    `agent_flags` is None if the host has no agent.
+    the name that the agent is registered under, because Mesos would treat a renamed agent as a new agent. `agent_flags`
+    is None if the host has no agent.
 
     If the resulting name is invalid, the name in `host.target` is used. If the name is already taken, a free name such
     as `node1` is used.
@@ -172,7 +173,8 @@ def _choose_host_name(
 def _draft_host(host: SurveyedHost, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
     """Return the keys of one host in the inventory's `hosts`.
 
-    If the host runs ZooKeeper, its `address` is taken from zoo.cfg, where the other ZooKeeper servers find it.
+    If the host runs ZooKeeper, its `address` is taken from zoo.cfg, because the other ZooKeeper servers connect to that
+    address.
     """
     survey, target = host.survey, host.target
     roles = [Role.ZOOKEEPER] if survey.zookeeper else []
@@ -329,6 +331,8 @@ def _draft_settings(
     _draft_selinux(surveys, draft)
     zookeeper.draft_settings({host: survey for host, survey in surveys.items() if survey.zookeeper}, draft)
 
+    # "preinstalled" tells mesosctl to keep the Mesos that is on the hosts. `mesos.prefix` is the directory in which
+    # most hosts have it installed.
     draft.values["distribution"] = "preinstalled"
     if prefixes := Counter(surveys[host].prefix for host in (*masters, *agents) if surveys[host].prefix):
         draft.set(("mesos", "prefix"), prefixes.most_common(1)[0][0])
@@ -379,8 +383,8 @@ def _draft_hosts_file(
 ) -> None:
     """Set `hosts_file: false` if all agents are registered under IP addresses instead of names.
 
-    By default mesosctl writes the hosts' names into /etc/hosts. These agents would then register under those names, and
-    Mesos would treat them as new agents.
+    Without that setting, mesosctl would write the hosts' names into /etc/hosts. The agents would then register under
+    those names, and Mesos would treat them as new agents.
     """
     names = [
         agent_names_by_address.get(str(draft.hosts[host]["address"])) or flags.get("hostname", "")

@@ -1,8 +1,8 @@
 """The draft of an inventory that `mesosctl init --from` builds from the hosts of a cluster that was set up by hand.
 
-The other modules of this package fill in a `Draft`. Besides the inventory's keys, the draft collects two things for the
-operator. "Remarks" describe configuration on the hosts that the inventory cannot express. And `secrets` lists the
-passwords that the operator must provide.
+The inventory is the YAML file that describes a cluster to mesosctl. The other modules of this package fill in a
+`Draft`. Besides the inventory's keys, the draft collects two things for the operator. "Remarks" describe configuration
+on the hosts that the inventory cannot express. And `secrets` lists the passwords that the operator must provide.
 """
 
 from __future__ import annotations
@@ -83,8 +83,8 @@ class Draft:
     def choose_common_settings(self, by_host: Mapping[str, Mapping[str, str]], source: str) -> dict[str, str]:
         """Return the most common value of each setting, and add a remark for each host that differs.
 
-        A setting is left out if it is most common for hosts not to have it. `source` tells the remarks where the
-        settings come from, such as "zoo.cfg" or "mesos-agent".
+        "Not set" counts as a value too. If that is the most common value, the setting is left out of the result.
+        `source` names the origin of the settings in the remarks, such as "zoo.cfg" or "mesos-agent".
         """
         agreed: dict[str, str] = {}
         for name in dict.fromkeys(name for settings in by_host.values() for name in settings):

@@ -1,8 +1,9 @@
 """Connects to the hosts of a cluster that has no inventory yet, for `mesosctl init --from`.
 
-The SSH code needs a `Cluster`, which normally comes from an inventory. So this module makes a provisional `Cluster`
-from the hosts on the command line, and uses it to "survey" the hosts: to read their services and configuration. A `Run`
-holds the SSH connections, and its `Report` says which hosts have failed.
+The SSH code needs a `Cluster`, which normally comes from an inventory, the YAML file that describes the cluster. So
+this module makes a provisional `Cluster` from the hosts on the command line. It uses that cluster to "survey" the
+hosts, which means reading their services and configuration. A `Run` holds the SSH connections, and its `Report` says
+which hosts have failed.
 """
 
 from __future__ import annotations
@@ -23,12 +24,13 @@ from mesosctl.transport.ssh import SshTransport
 
 
 def store_keys(cluster: DeclaredCluster, unsurveyed: Collection[str]) -> list[str]:
-    """Copy the SSH host keys that the user or this machine already trusts into the cluster's own known_hosts file.
+    """Store the SSH host keys that are already trusted, and return the names of the hosts whose keys are not known.
 
-    The command `mesosctl hosts trust` fills the same file. mesosctl later distributes the keys in that file to the
-    hosts, so it is not enough that the user trusts them.
+    The keys are copied from the known_hosts files of the user or of this machine into the cluster's own known_hosts
+    file, which `mesosctl hosts trust` also fills. They must be in the cluster's file, because mesosctl later
+    distributes that file's keys to the hosts.
 
-    The hosts named in `unsurveyed` are not contacted. Return the names of the hosts whose keys are not known.
+    `unsurveyed` names hosts that are known only from the configuration of other hosts. They are not contacted.
     """
     scans = scan(cluster, [host for host in cluster.hosts if host.name not in unsurveyed])
     # A `pinned` key is written in the inventory itself, so it need not be stored.

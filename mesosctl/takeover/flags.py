@@ -1,9 +1,9 @@
 """Finds the flags of a Mesos master, a Mesos agent or Marathon on a host that was set up by hand.
 
 The input is a `Survey`, which has the host's processes and configuration files. The flags of a running program are read
-from its command line and its environment. The flags of a stopped program are read from files. Apache's build of Mesos
-uses shell files named `*-env.sh`. Mesosphere's packages use files in /etc/default, and a folder with one file for each
-flag.
+from its command line and its environment. The flags of a stopped program are read from files, and the layout of these
+files depends on how the program was installed. A build of Apache Mesos has shell files named `*-env.sh`. Mesosphere's
+packages have files in /etc/default, and a folder with one file for each flag.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, 
         if name.startswith(prefix) and name.removeprefix(prefix).lower() not in NON_FLAG_VARIABLES:
             flags[name.removeprefix(prefix).lower()] = value
         elif is_mesos and name in LIBPROCESS_VARIABLES:
-            # These variables of libprocess have no flag. The inventory lists them among the flags, by their own names.
+            # These variables of libprocess have no equivalent flag, so they are returned under their own names.
             flags[name] = value
     return flags
 

@@ -1,8 +1,8 @@
 """Formats a `Draft` as the YAML of an inventory, for `mesosctl init --from`.
 
-The draft was derived from the hosts of a cluster that was set up by hand. Each top-level key gets its description as a
-comment. The draft's remarks are listed at the end. They describe configuration on the hosts that the inventory cannot
-express.
+An inventory is the file that describes a cluster to mesosctl. The draft was derived from the hosts of a cluster that
+was set up by hand. Each top-level key gets its description as a comment. The draft's remarks are listed at the end.
+They describe configuration on the hosts that the inventory cannot express.
 
 An "unsurveyed" host was not contacted, and is known only from the configuration of other hosts.
 """
@@ -26,7 +26,10 @@ What is not here has its default; `mesosctl schema` has all keys. See what mesos
 """
 
 Line = tuple[KeyPath, str]
-"""A line of YAML, preceded by the path of the key that it sets. The path is empty for a comment or a blank line."""
+"""A pair of the path of a key, and the line of YAML that sets the key.
+
+The path is empty for a comment or a blank line. It is used to find the key that has caused a validation error.
+"""
 
 
 def format_draft(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost], path: Path) -> str:

@@ -1,8 +1,9 @@
 """Translates the flags of masters, agents and Marathons that were set up by hand into keys of an inventory.
 
-This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and a `Draft` is the
-inventory that is being built. An inventory has one value of a flag for all hosts, so the most common value is chosen. A
-host that differs gets a "remark", which is a note for the operator.
+This is part of `mesosctl init --from`. The inventory is the YAML file that describes a cluster to mesosctl, and a
+`Draft` is the inventory that is being built. A `Survey` has the files and processes of one host. An inventory has one
+value of a flag for all hosts, so the most common value is chosen. A host that differs gets a "remark", which is a note
+for the operator.
 """
 
 from __future__ import annotations
@@ -27,8 +28,8 @@ DEFAULTS = {
 }
 """Mesos' own defaults for the flags that mesosctl always sets.
 
-If a host does not set such a flag, the inventory must record Mesos' default. Otherwise mesosctl's default could change
-the program's behaviour.
+A host that does not set such a flag runs with Mesos' default, so the inventory must record that value. Otherwise
+mesosctl would set the flag to its own default, which may be different.
 """
 HOST_SPECIFIC_FLAGS = {"hostname", "ip", "advertise_ip", "hostname_lookup", "quiet", "http_address", "https_address"}
 """Flags that are not copied into the inventory.
@@ -198,11 +199,11 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
 def _draft_flags(
     agreed: Mapping[str, str], managed_flags: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
 ) -> None:
-    """Write the `agreed` flags into the draft.
+    """Write `common_flags`, the flags that were chosen for all hosts, into the draft.
 
-    `managed_flags` maps each flag that mesosctl sets itself to the source of its value. If that source is an inventory
-    key below `mesos`, such as `mesos.master.port`, the value goes to that key. A managed flag with any other source is
-    dropped. All other flags go into the mapping at `flags_path`.
+    mesosctl sets some flags itself. `managed_flags` maps each such flag to the setting that determines its value. If
+    that setting is an inventory key below `mesos`, such as `mesos.master.port`, the flag's value is written to that
+    key. Any other managed flag is dropped. The flags that mesosctl does not manage go into the mapping at `flags_path`.
     """
     for name, value in agreed.items():
         setting = managed_flags.get(name, "")

@@ -82,16 +82,18 @@ def _check_volumes(app: App) -> Iterator[Notice]:
         yield _make_unknown_volume_notice(app, volume, f"/container/volumes({index})/hostPath", suggestion)
 
     if docker:
-        # If an update has added a volume and is then rolled back, Marathon keeps the volume, but unmounted. That is on
-        # purpose, so it needs no notice. A label of the app lists such volumes, with an earlier size of 0.
+        # If an update has added a volume and is then rolled back, Marathon keeps the volume without a mount. That is on
+        # purpose, so it needs no notice. `sizes_before` reads the volumes' sizes before that update from a label, and
+        # an added volume has the size 0 there.
         kept_by_rollback = {name for name, size in sizes_before(app.labels).items() if not size}
         # A volume that was suggested for a misspelt mount needs no second notice.
         yield from _report_unmounted_volumes(app, set(unmounted) - suggested_names - kept_by_rollback)
 
 
 def _list_sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
-    """Return the names of the files and directories in the sandbox. A relative `hostPath` must begin with such a
-    name.
+    """Return the names of the files and directories that will exist in the sandbox.
+
+    A relative `hostPath` must begin with one of these names.
     """
     volumes = (_get_first_segment(volume.containerPath) for volume in app.volumes if volume.hostPath is None)
     destinations = (_get_first_segment(item.destPath) for item in app.fetch if item.destPath)
@@ -160,7 +162,7 @@ def _check_port_variables(app: App) -> Iterator[Notice]:
 
 
 def _check_env_placeholders(app: App) -> Iterator[Notice]:
-    """Yield a notice for each value in `env` with a placeholder such as `${NAME}`. Marathon does not substitute these.
+    """Yield a notice for each value in `env` with a placeholder such as `${NAME}`, which Marathon does not substitute.
 
     If the task does have a variable NAME, the notice is only a warning, because some programs substitute variables
     themselves. A value with spaces may be a script or a template, so it is reported only if the whole value is one

@@ -208,6 +208,7 @@ def _index_field_paths(kind: Kind) -> dict[str, str]:
         segments = path.partition(".*")[0].split(".")
         for depth, name in enumerate(segments, 1):
             known_path = shortest_paths.get(_normalize_name(name))
+            # A path with n dots has n + 1 levels, so this tests whether the new path is strictly shorter.
             is_shortest = known_path is None or depth <= known_path.count(".")
             if is_shortest and name not in _DESCRIPTIVE_FIELDS:
                 shortest_paths[_normalize_name(name)] = ".".join(segments[:depth])
