@@ -73,16 +73,16 @@ def find_zk_url(survey: Survey, flags: Mapping[str, str]) -> str:
 
 def draft_masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `mesos` from the masters' flags. The quorum is left out if it is the default, a majority."""
-    agreed = draft.choose_common_settings(_select_usable_flags(by_host, "mesos-master", draft), "mesos-master")
-    _draft_zk_path(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
+    common_flags = draft.choose_common_settings(_select_usable_flags(by_host, "mesos-master", draft), "mesos-master")
+    _draft_zk_path(common_flags.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
 
-    quorum = agreed.pop("quorum", "")
+    quorum = common_flags.pop("quorum", "")
     master_count = sum(Role.MASTER in keys["roles"] for keys in draft.hosts.values())
     default_quorum = master_count // 2 + 1
     if quorum and quorum != str(default_quorum):
         draft.set(("mesos", "quorum"), to_int_if_numeric(quorum))
 
-    _draft_flags(agreed, OWNED_MASTER, ("mesos", "master", "flags"), draft)
+    _draft_flags(common_flags, OWNED_MASTER, ("mesos", "master", "flags"), draft)
 
 
 def draft_agents(by_host: Flags, draft: Draft) -> None:
@@ -106,12 +106,12 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
             if values:
                 draft.hosts[host][name] = values
 
-    agreed = draft.choose_common_settings(usable_flags, "mesos-agent")
+    common_flags = draft.choose_common_settings(usable_flags, "mesos-agent")
     # Drop the flag `master`, because mesosctl derives it from the hosts' roles.
-    agreed.pop("master", None)
-    containerizers = [word.strip() for word in agreed.pop("containerizers").split(",")]
+    common_flags.pop("master", None)
+    containerizers = [word.strip() for word in common_flags.pop("containerizers").split(",")]
     draft.set(("mesos", "agent", "containerizers"), tuple(containerizers))
-    _draft_flags(agreed, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
+    _draft_flags(common_flags, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
 
 
 def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
@@ -124,12 +124,12 @@ def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft)
         host: {name: value for name, value in host_flags.items() if name not in HOST_SPECIFIC_FLAGS}
         for host, host_flags in by_host.items()
     }
-    agreed = draft.choose_common_settings(flags, "Marathon")
-    agreed.pop("master", None)
-    _draft_zk_path(agreed.pop("zk", ""), surveys, by_host, ("marathon", "zk_path"), draft)
-    draft.set(("marathon", "port"), to_int_if_numeric(agreed.pop("http_port", "8080")))
+    common_flags = draft.choose_common_settings(flags, "Marathon")
+    common_flags.pop("master", None)
+    _draft_zk_path(common_flags.pop("zk", ""), surveys, by_host, ("marathon", "zk_path"), draft)
+    draft.set(("marathon", "port"), to_int_if_numeric(common_flags.pop("http_port", "8080")))
 
-    for name, value in agreed.items():
+    for name, value in common_flags.items():
         if name in MARATHON_SECRETS:
             value = draft.refer_to_secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(by_host)}")
         elif may_contain_secret(name, value):
@@ -197,7 +197,7 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
 
 
 def _draft_flags(
-    agreed: Mapping[str, str], managed_flags: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
+    common_flags: Mapping[str, str], managed_flags: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
 ) -> None:
     """Write `common_flags`, the flags that were chosen for all hosts, into the draft.
 
@@ -205,7 +205,7 @@ def _draft_flags(
     that setting is an inventory key below `mesos`, such as `mesos.master.port`, the flag's value is written to that
     key. Any other managed flag is dropped. The flags that mesosctl does not manage go into the mapping at `flags_path`.
     """
-    for name, value in agreed.items():
+    for name, value in common_flags.items():
         setting = managed_flags.get(name, "")
         if setting.startswith("mesos."):
             draft.set(tuple(setting.split(".")), to_int_if_numeric(value))
