@@ -3,9 +3,9 @@
 `bootstrap` installs and configures the cluster that the inventory file declares. `plan` only shows what `bootstrap`
 would change, and `reset` undoes the installation.
 
-Each command creates an operation, such as `Bootstrap`, which decides what happens on the hosts. It also creates a view,
-such as `BootstrapView` below, which only prints. `Session.perform` then has the operation make a plan, shows the plan,
-asks for confirmation, and applies it. The docstring of a command is its text for --help.
+Each command creates two objects. The operation, such as `Bootstrap`, decides what happens on the hosts. The view, such
+as `BootstrapView` below, only prints. `Session.perform` takes both objects. It makes the plan, shows the plan, asks for
+confirmation, and applies the plan. The docstring of a command is its text for --help.
 """
 
 from __future__ import annotations
@@ -73,8 +73,8 @@ def bootstrap(
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
 
-    # The operator must confirm the SSH key of each new host. With --yes or --dry-run nobody is asked, so connecting to
-    # such a host fails later.
+    # The operator must confirm the SSH key of each new host. With --yes or --dry-run nobody is asked, so the connection
+    # to a new host will fail later.
     is_interactive = not (yes or dry_run)
     if is_interactive:
         # Fail now if nobody is at the terminal.
@@ -137,8 +137,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
             super().show_plan(plan, dry_run=dry_run)
         _show_versions(self.cluster, plan)
 
-        # Before asking for confirmation, also show the hosts that failed during planning. `plan.report` has the
-        # planning's results.
+        # Before asking for confirmation, also show the hosts that failed during planning. `plan.report` is the report
+        # of the dry run that produced the plan.
         will_ask = plan.pending and not (dry_run or self.yes)
         if will_ask and plan.report:
             summary.show_failures_and_notes(plan.report)
@@ -151,9 +151,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
     def show_advice(self, plan: BootstrapPlan, outcome: Upgraded | None, code: ExitCode) -> None:
         """Print what the operator should do next.
 
-        `outcome` is None if nothing was applied. Otherwise it is an `Upgraded`, because any bootstrap may change the
-        version of Mesos or ZooKeeper. A new version is first tried on a few hosts, the canaries. `plan.lost_data` is
-        set if ZooKeeper's servers were reinstalled, so that their data must still be restored.
+        `outcome` is None if nothing was applied. Its type is called `Upgraded` because any bootstrap may change the
+        version of Mesos or ZooKeeper. A new version is first tried on a few hosts, the canaries.
         """
         if not outcome:
             return
@@ -161,6 +160,7 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         if failure := outcome.canary_failure:
             echo(f"\n{versions.describe_canary_failure(failure, 'bootstrap')}", wrap=True)
             echo("If the inventory has a change that all hosts must make together, add --no-canary.", wrap=True)
+        # `plan.lost_data` is set if ZooKeeper's servers were reinstalled, and their data must still be restored.
         elif code is ExitCode.OK and (loss := plan.lost_data):
             echo(f"\n{loss.title}. Next: {loss.fix}", wrap=True)
         elif code is ExitCode.OK and outcome.report.count(Status.CHANGED):

@@ -182,7 +182,7 @@ def verify(file: Path) -> ExitCode:
 class DownloadProgress:
     """A progress callback that prints to standard error what is being downloaded.
 
-    On a terminal, it keeps rewriting one line. Otherwise it prints one line for each part of the bundle.
+    On a terminal, the callback keeps rewriting one line. Otherwise it prints one line for each part of the bundle.
     """
 
     def __init__(self) -> None:
@@ -215,14 +215,17 @@ def _detect_host_systems(inventory: Path) -> list[TargetSystem]:
     Raises MesosctlError if a host does not answer.
     """
     session = Session(inventory, RunOptions())
-    # Another operator may have changed the cluster from another machine. If there are signs of that, fetch those
-    # changes from the cluster first.
+    # Another operator may have changed the cluster from another machine. If this machine's information looks
+    # incomplete, fetch such changes from the cluster first.
     session.catch_up(only_if_behind=True)
     return gather_host_systems(session.context)
 
 
 def _describe_planned_bundle(maker: BundleMaker) -> Iterator[str]:
-    """Yield lines that list the packages, tarballs and images that a new bundle will contain."""
+    """Yield lines that list the packages, tarballs and images that a new bundle will contain.
+
+    `maker` is the object that will download these files. It has already determined which files are needed.
+    """
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
         downloads = maker.downloads[system.folder]

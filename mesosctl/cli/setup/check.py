@@ -1,15 +1,16 @@
 """The command `mesosctl check`, which tests whether the hosts are ready for an installation.
 
-With --fix, it also repairs what it can. The checks themselves are in `inspection/check`. Each result of a check is a
-"finding". Its class is `Problem`, even if the check has passed. This module prints the findings as text, or as JSON:
+With --fix, the command also repairs what it can. The checks themselves are in `inspection/check`. Each result of a
+check is a "finding". Findings are objects of the class `Problem`, and a passed check yields a `Problem` with the
+severity OK. This module prints the findings as text, or as JSON:
 
     {"cluster": name, "ok": bool, "findings": [
         {"check": id, "host": name, "severity": "ok" | "warning" | "error",
          "message": text, "fix": text, "refusal": id}
     ]}
 
-`host` is "" for a finding about the whole cluster. One check, "safety", tests whether `bootstrap` would refuse to run.
-In its findings, `refusal` is the id of the reason for refusing. In all other findings, `refusal` is "".
+`host` is "" for a finding about the whole cluster. `refusal` is "" except in findings of the check "safety". That check
+tests whether `bootstrap` would refuse to run, and `refusal` is the id of the reason.
 """
 
 from __future__ import annotations
@@ -111,6 +112,7 @@ def _make_finding_document(finding: Problem) -> dict[str, str]:
         "severity": finding.severity,
         "message": finding.text,
         "fix": finding.fix,
+        # A finding normally has the id of its check. A finding of the check "safety" has the id of the refusal instead.
         "refusal": "" if finding.id in CHECKS else finding.id,
     }
 

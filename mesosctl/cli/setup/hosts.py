@@ -1,10 +1,11 @@
 """The commands `mesosctl hosts list` and `mesosctl hosts trust`, which manage the trusted SSH host keys.
 
-mesosctl connects only to hosts whose keys it has stored. `list` shows the stored keys, and `trust` fetches the hosts'
-keys and stores them.
+mesosctl connects only to hosts whose keys are stored on this machine. `list` shows the stored keys. `trust` fetches the
+hosts' keys and stores them.
 
 "Server" here means any SSH server, whether it is a host of the cluster or a bastion. A `HostKeyScan` describes one
-server. It has the server's stored keys and, if the server was contacted, the key that it presented.
+server. The scan has the server's stored keys (`stored`). If the server was contacted, the scan also has the key that
+the server presented (`key`).
 """
 
 from __future__ import annotations

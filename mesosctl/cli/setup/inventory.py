@@ -37,7 +37,7 @@ _VALUE_WIDTH = 32
 def _make_role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
     """Return the decorator for an option of `init`, such as --masters, that lists the hosts of one role.
 
-    The option's values reach `init` in its keyword arguments `by_role`, under the role's name.
+    `init` receives the option's values in `**by_role`, under the role's name.
     """
     return click.option(*names, role, metavar="HOST,...", multiple=True, help=help)
 
@@ -126,8 +126,8 @@ def init(
     if key_file:
         key_file = key_file.absolute()
     success_code = ExitCode.OK
-    # A dry run prints the inventory instead of writing it. Like a real run, it fails if the file exists. Otherwise its
-    # exit code says that a real run would change something.
+    # A dry run prints the inventory instead of writing it. Like a real run, a dry run fails if the file exists. If it
+    # succeeds, its exit code says that a real run would change something.
     if dry_run and output != "-":
         refuse_existing(Path(output))
         output, success_code = "-", ExitCode.CHANGES_PENDING
@@ -249,11 +249,11 @@ def _list_effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
 def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
     """Return the notes that `validate` prints about a valid inventory.
 
-    A note is added for each default setting that this cluster cannot support, and that is therefore not applied.
+    mesosctl leaves out a default setting if this cluster cannot support it. Each such default gets a note.
 
-    `lists_settings` is true with --effective. The listed values depend on the cluster's edition, which is a numbered
-    set of defaults. If the inventory names no edition, an old edition is assumed, but a new cluster would get the
-    latest. A last note then warns of that difference.
+    `lists_settings` is true with --effective, which lists all values, including defaults. The defaults come in numbered
+    sets, called editions. If the inventory names no edition, the list assumes an old edition, although a new cluster
+    would get the latest one. A last note warns of that difference.
     """
     from mesosctl.model.origins import describe_left_out
 

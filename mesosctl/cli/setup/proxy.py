@@ -1,12 +1,14 @@
 """The commands `mesosctl proxy set`, `unset`, `show` and `test`, which manage the HTTP proxy settings on the hosts.
 
-Each tool on a host, such as apt, git or Docker, has its own proxy configuration. `set` writes all these configurations,
-and `unset` restores them.
+Each tool on a host, such as apt, git or Docker, has its own proxy configuration.
 
-`show` collects each tool's settings in a `SettingsReview`. `test` collects a `RoutesReview`, which has a `Route` for
-each tool and address. A route says whether the tool reaches the address directly or through the proxy. `test` also has
-the hosts log in to the proxy, and records each attempt as a `ProxyTrial`. Both commands report a `ProxyOverride` for
-each foreign file that takes precedence over mesosctl's settings.
+- `set` writes all these configurations, and `unset` restores their earlier contents.
+- `show` reads each tool's current settings. The result is a `SettingsReview`.
+- `test` finds out whether each tool reaches an address directly or through the proxy. Each answer is a `Route`. The
+  hosts also try to log in to the proxy, and each attempt is a `ProxyTrial`. The whole result is a `RoutesReview`.
+
+A host may have a configuration file that mesosctl did not write, and that takes precedence over mesosctl's settings.
+`show` and `test` report each such file as a `ProxyOverride`.
 
 With `--output json`, `show` and `test` print this:
 
@@ -66,7 +68,8 @@ def proxy() -> None:
 
 
 def _parse_url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
-    """Return the first argument of `proxy set` if it is a URL. Otherwise record it as the inventory, and return None.
+    """Return the first argument of `proxy set` if it is a URL. Otherwise store it as the inventory's path, and return
+    None.
 
     The command takes a URL and an inventory file. Both are optional, so a single argument may be either of them.
     """
@@ -213,9 +216,7 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
 
 
 def _show_routes(report: Report, review: RoutesReview) -> None:
-    """Print the text output of `proxy test`: the route tables, the login attempts, overriding files and failed
-    hosts.
-    """
+    """Print the text output of `proxy test`: route tables, login attempts, overriding files and failed hosts."""
     for line in _format_route_tables(review.tools_and_routes):
         echo(line)
     # `group_by_finding` yields each distinct result once, with the hosts that have it.
@@ -337,8 +338,9 @@ def _format_route_table(routes: Sequence[Route], tools: Sequence[str]) -> Iterat
 def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
     """Yield the proxies that the routes use, and an explanation of each mark in the table.
 
-    `!` marks a route that differs from what the inventory declares. `*` marks a route that differs only because the
-    tool cannot be configured for the declared route. `route.excuse` then has the reason. `?` marks an unknown route.
+    `!` marks a route that differs from what the inventory declares (`route.wrong`). `*` marks a route that differs for
+    a good reason: the tool cannot be configured for the declared route, and `route.excuse` explains why. `?` marks an
+    unknown route.
     """
     proxies = sorted({route.via for route in routes if route.via})
     if proxies:

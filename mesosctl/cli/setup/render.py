@@ -43,6 +43,7 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
     it is in DIR/_shared instead, laid out likewise.
     """
     cluster = resolve_cluster(load_inventory(inventory))
+    # `trees` describes the files of each host.
     trees = write_files(cluster, family, directory, force=force, dry_run=dry_run)
     if dry_run:
         return show_would_change(

@@ -96,8 +96,7 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
 
     if mode:
         # Other operators may have changed the cluster from their own machines. `catch_up` fetches those changes and
-        # reloads the inventory. It must be called first, because a later reload would discard the mode that is set
-        # below.
+        # reloads the inventory. Do that before overriding the mode, because a later reload would discard the override.
         session.catch_up(only_if_behind=True)
         session.context = replace(session.context, cluster=with_selinux_mode(session.cluster, target_mode))
     return session.perform(set_selinux(target_mode), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

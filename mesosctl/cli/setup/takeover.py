@@ -1,8 +1,8 @@
 """Implements `mesosctl init --from`, which writes the inventory of a cluster that was set up without mesosctl.
 
-The inventory is the YAML file that declares a cluster. The package `mesosctl.takeover` has the steps. It first
-"surveys" each host, which means that it reads the host's configuration over SSH. It then drafts the inventory from
-those surveys. This module runs the steps, and tells the operator what was found and what to do next.
+The inventory is the YAML file that declares a cluster. There are two steps, both in the package `mesosctl.takeover`.
+The first step "surveys" each host, which means reading the host's configuration over SSH. The second step drafts the
+inventory from the surveys. This module runs the steps, and tells the operator what was found and what to do next.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def _show_findings(
     """Print the hosts that were found, the settings that the inventory leaves out, and the secrets to provide.
 
     `unread_hosts` belong to the cluster, but were not read because they were not on the command line. `written` is the
-    name of the new inventory file. It is "" if the inventory was printed to standard output, and this function then
+    name of the new inventory file, or "" if the inventory was printed to standard output. In that case, this function
     prints to standard error.
     """
     to_stderr = not written
@@ -101,6 +101,7 @@ def _show_findings(
         )
         echo(f"To read them too: mesosctl init --from {all_addresses} --output ANOTHER_FILE", err=to_stderr)
 
+    # A remark describes a setting that was found on a host, but that the inventory does not express.
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
         # `remark_lines` has each distinct remark once, with its hosts.

@@ -147,7 +147,8 @@ def verify(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
 
-    # Write the JUnit report first. If standard output is a closed pipe, printing ends the command.
+    # Write the JUnit report before printing. If standard output is a closed pipe, the attempt to print ends the
+    # command.
     name = session.cluster.name
     if junit:
         write_junit(junit, name, results, omissions)
@@ -166,8 +167,8 @@ def _run_checks(
     """
     from mesosctl.verify.run import Selection, run
 
-    # Ask for all SSH and sudo passwords now. The checks run in forked processes, and a password that one of them asked
-    # for would not reach the others.
+    # Ask for all SSH and sudo passwords now. The checks run in forked processes, and a password that is typed into one
+    # process would not reach the others.
     session.ask_for_logins()
     hosts = tuple(session.limit.hosts)
     order = {host.name: index for index, host in enumerate(hosts)}
@@ -188,8 +189,8 @@ def _run_checks(
         omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_result)
 
     if session.cluster.mesos.tls:
-        # At its end, the command warns of the expiring certificates that this process has seen. The checks ran in other
-        # processes, so read the expiry dates here too.
+        # When the command ends, it warns about expiring certificates, but only if this process has seen their dates.
+        # The checks ran in other processes, so read the expiry dates here too.
         session.record_expiry_dates()
     return sorted(results, key=lambda result: order.get(result.host, len(order))), omissions
 
