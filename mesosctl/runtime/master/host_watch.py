@@ -1,10 +1,12 @@
 """Lets the Mesos master notice within seconds that an agent's host is lost (`--quick_agent_detection`).
 
-Apache Mesos waits long for an agent that misses its pings, because the agent may only be busy or restarting. But in
-those cases the host's kernel is still running, and a kernel answers at once. It acknowledges data that is sent to a
-busy agent, and refuses connections to an agent that is restarting. So an agent that does not answer becomes a
-*suspect*, and its host is probed over TCP (`host_probe.py`). If the host stays silent, the agent is marked unreachable
-early. Every other case is left to the usual, long timers in `agents.py`, which keep running.
+A *ping* is a message that the agent process answers. Apache Mesos waits long for an agent that misses its pings,
+because the agent may only be busy or restarting. But in those cases the host's kernel is still running, and answers at
+once. The kernel acknowledges data that is sent to a busy agent, and refuses connections to a restarting agent.
+
+So an agent that does not answer becomes a *suspect*, and its host gets a *probe* over TCP (`host_probe.py`). If the
+host stays silent, the agent is marked unreachable early. Every other case is left to the *usual timers*: the long
+timeouts in `agents.py`, which keep running.
 
 A firewall that drops probes looks like a lost host. So silence counts only if a running host would have answered:
 
@@ -13,13 +15,13 @@ A firewall that drops probes looks like a lost host. So silence counts only if a
     it closed its connection    Only if its host has refused a probe since then, which shows that probes get through.
     missing after a failover    Only if the previous leader's probes reached it (`RegisteredAgent.answers_probes`).
 
-An agent is missing after a failover if the previous leader stored it in the registry, the master's durable storage, but
-it has not registered with this master yet. `State.recovered` holds these agents.
+An agent is *missing* after a failover if it is in the registry, the master's durable storage, but has not registered
+with the new leading master yet. `State.recovered` holds these agents.
 
 If many hosts are silent at once, the fault is probably with the network or this master. All these agents are then left
-to the usual timers. That decision stands for the agents that remain silent, even if most of the others come back.
+to the usual timers. They stay there, even if most of them come back later and only a few remain silent.
 
-The watch works in *rounds* of `ROUND_SECONDS`. It counts rounds instead of reading a clock, so that a pause of the
+This module works in *rounds* of `ROUND_SECONDS`. It counts rounds instead of reading a clock, so that a pause of the
 master does not look like silence of the agents.
 """
 
@@ -43,14 +45,14 @@ ROUND_SECONDS = 2.0
 SILENT_PROBES = 4
 """A host is lost after this many unanswered probes in a row. It gets one probe each round."""
 PROBES_PER_ROUND = 200
-"""The most probes in one round, as each needs a file descriptor. If there are more suspects, they take turns."""
+"""The maximum number of probes in one round, as each needs a file descriptor. Further suspects wait their turn."""
 PINGS_PER_ROUND = 800
-"""The most pings per round in an idle cluster. In a larger cluster, each agent is pinged only every few rounds."""
+"""The number of pings per round to aim for. With more agents than this, each is pinged only every few rounds."""
 MAX_ROUNDS_BETWEEN_PINGS = 9
 """The largest number of rounds between this module's pings to an agent.
 
-The usual pings of `agents.py` come more often than this, and their answers count here too. So in the largest clusters,
-this module sends no pings to agents that answer.
+`agents.py` sends its own pings at a shorter interval, and an answer to those pings counts here too. So in the largest
+clusters, this module never needs to ping an agent that answers.
 """
 RETURN_ROUNDS = 10
 """How many rounds the agents of a small, healthy cluster need at most to register again after a failover."""
@@ -80,8 +82,8 @@ class _Suspect:
 class HostWatch:
     """Pings quiet agents, probes the hosts of agents that do not answer, and reports the hosts that stay silent.
 
-    There are two callbacks. `lost` is called with an agent whose host is lost. `learned` is called with an agent whose
-    `answers_probes` has changed, so that the new value can be stored.
+    There are two callbacks. `lost` is called with an agent whose host is lost. `learned` is called when this class has
+    learned whether probes reach an agent's host, so that the agent's new `answers_probes` can be stored.
     """
 
     def __init__(
@@ -98,20 +100,21 @@ class HostWatch:
         self._suspects: dict[str, _Suspect] = {}
 
         self._untested: dict[str, None] = {}
-        """An ordered set of newly registered agents. Each gets one test probe, to learn whether probes reach it."""
+        """The ids of newly registered agents, as an ordered set.
+
+        Each agent's host gets one test probe, to learn whether probes reach that host.
+        """
         self._tests_under_way: set[str] = set()
         """The newly registered agents whose test probe is under way."""
 
         self._expected_agent_count = 0
         """The number of agents in the registry when this master began to lead."""
         self._suspects_if_missing: list[RegisteredAgent] = []
-        """The agents from the registry that become suspects if they are still missing when most other agents are
-        back.
-        """
+        """The agents from the registry that become suspects if they are still missing once most agents are back."""
         self._unusual_returns: set[str] = set()
         """The agents from the registry that came back, but that have restarted or do not answer probes.
 
-        Such agents suggest a wider outage than just a failover of the master.
+        A mere failover of the master would cause neither. So such agents suggest a wider outage.
         """
 
     def start(self) -> None:
@@ -137,7 +140,7 @@ class HostWatch:
         """Note that an agent has answered, which clears any suspicion."""
         if self._is_on:
             self._suspects.pop(agent.id, None)
-            # Remove the entry first, so that it moves to the end.
+            # Remove the entry first, so that it moves to the end of the dict.
             self._last_heard_round.pop(agent.id, None)
             self._last_heard_round[agent.id] = self._round
 
@@ -185,9 +188,9 @@ class HostWatch:
         suspect.silent_probes = 0
         if answer is HostAnswer.REFUSED:
             suspect.silence_counts = True
-        # A missing agent whose port accepts connections may be frozen, and never take them from its listen queue.
-        # Further probes during the usual ten-minute timeout would fill that queue, and the host would then look silent.
-        # So stop probing.
+        # The port of a missing agent accepts connections, but the agent may be frozen and never take them from its
+        # listen queue. Further probes during the usual ten-minute timeout would fill that queue, and the host would
+        # then look silent. So stop probing.
         if answer is HostAnswer.ALIVE and suspect.agent.id in self._state.recovered:
             suspect.verdict = _Verdict.LEFT_TO_TIMERS
 
@@ -216,8 +219,8 @@ class HostWatch:
     def _suspect_missing(self) -> None:
         """After a failover, suspect the agents that are still missing once most of the others are back.
 
-        If many agents are still missing after the time that they need to return, none is suspected. They are all left
-        to the usual timers.
+        If many agents are still missing when all should have returned, no agent is suspected. The missing agents are
+        left to the usual timers.
         """
         if not self._is_wider_outage():
             for agent in self._suspects_if_missing:
@@ -225,11 +228,12 @@ class HostWatch:
                     self._suspects[agent.id] = _Suspect(agent, silence_counts=True)
             self._suspects_if_missing = []
         elif self._round >= RETURN_ROUNDS + 2 * self._rounds_between_pings():
-            # The agents have had enough time. A larger cluster gets more time, as it has more rounds between pings.
+            # The agents have had enough time to return. `_rounds_between_pings` grows with the cluster, so a larger
+            # cluster gets more time.
             self._suspects_if_missing = []
 
     def _is_wider_outage(self) -> bool:
-        """Return whether a failover of the master cannot explain how many agents are missing or in `_unusual_returns`.
+        """Return whether too many agents are missing or in `_unusual_returns` for a mere failover of the master.
 
         In that case the network may be split, or the whole cluster may be starting.
         """
@@ -245,7 +249,7 @@ class HostWatch:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
             return
 
-        # When the network fails, many hosts fall silent at once. They still become suspects in different rounds,
+        # When the network fails, many hosts fall silent at once. But their agents become suspects in different rounds,
         # because agents are pinged at different times. So wait a few extra rounds, until the check above has counted
         # all these hosts.
         required_silent_probes = SILENT_PROBES + self._rounds_between_pings() - 1
@@ -258,8 +262,8 @@ class HostWatch:
     def _can_trust_silence(self, suspect: _Suspect) -> bool:
         """Return whether a suspect's silence really shows that its host is lost.
 
-        Some other registered agent must still be answering. Otherwise this master may be cut off itself. During a wider
-        outage, the silence of an agent that is missing after a failover is not trusted either.
+        Some other registered agent must still be answering. Otherwise this master itself may be cut off from the
+        network. During a wider outage, the silence of a missing agent is not trusted either.
         """
         if suspect.agent.id in self._state.recovered and self._is_wider_outage():
             return False
@@ -307,8 +311,8 @@ class HostWatch:
 
 
 def _is_too_many(count: int, total: int) -> bool:
-    """Check whether `count` of `total` agents are too many to have failed independently at the same time.
+    """Return whether `count` of `total` agents are too many to have failed independently at the same time.
 
-    That is the case for more than a third of them, but never for a single agent.
+    More than a third of the agents is too many. A single agent is never too many.
     """
     return count >= 2 and 3 * count > total

@@ -1,11 +1,11 @@
 """Makes the Mesos master's inverse offers, which ask schedulers to leave agents that are scheduled for maintenance.
 
-A framework gets an inverse offer if it runs tasks on such an agent, or holds an offer of the agent's resources. It has
-at most one inverse offer for each agent at a time. The framework's answer includes a *filter*, which says for how long
-the framework does not want to be asked again. A new inverse offer follows when that filter expires, or when an
-unanswered inverse offer times out.
+A framework gets an inverse offer if it runs tasks on such an agent, or holds an offer of the agent's resources. A
+framework has at most one inverse offer for each agent at a time. The framework's answer includes a *filter*, which says
+for how long the framework does not want to be asked again. A new inverse offer follows when that filter expires, or
+when an unanswered inverse offer times out.
 
-Operators can see the answers. Whatever a framework answers, the master never takes resources away from it.
+Operators can see the answers. Whatever a framework answers, the master never takes resources away from the framework.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ class InverseOffers:
         """When each filter expires, by the monotonic clock."""
 
     def start(self) -> None:
-        """Review inverse offers from now on, every `allocation_interval`."""
+        """Schedule the next periodic call of `review`, after `allocation_interval`."""
         self._state.clock.after(self._state.options.allocation.allocation_interval, self._tick)
 
     def review(self) -> None:
-        """Rescind the outdated inverse offers, and send the new ones that are due, in one event for each framework."""
+        """Rescind the outdated inverse offers, and send the inverse offers that are due, in one event per framework."""
         for inverse in [*self._state.inverse_offers.values()]:
             if not self._is_still_valid(inverse):
                 self._rescind(inverse)
@@ -126,8 +126,8 @@ class InverseOffers:
     def _is_still_valid(self, inverse: PendingInverseOffer) -> bool:
         """Return whether an inverse offer still applies.
 
-        It no longer applies if it has timed out, the agent's maintenance window has changed, or the framework has a new
-        scheduler.
+        An inverse offer no longer applies if it has timed out, or if the agent's maintenance window has changed. Nor
+        does it apply if the framework's scheduler has connected anew, which gives the framework another `stream` id.
         """
         agent = self._state.agents.get(inverse.agent_id)
         framework = self._state.frameworks.get(inverse.framework_id)
@@ -141,7 +141,9 @@ class InverseOffers:
         )
 
     def _rescind(self, inverse: PendingInverseOffer) -> None:
-        """Rescind an inverse offer, and tell the scheduler that received it, unless that scheduler was replaced."""
+        """Rescind an inverse offer. Tell the scheduler, if it still has the connection on which it received the
+        offer.
+        """
         del self._state.inverse_offers[inverse.framework_id, inverse.agent_id]
         framework = self._state.frameworks.get(inverse.framework_id)
         if framework is not None and framework.stream == inverse.stream:

@@ -1,12 +1,14 @@
-"""Takes a Mesos master from candidate to leader, and keeps it from answering for the cluster unless it leads.
+"""Takes a Mesos master from candidate to leader, and ensures that only the leader answers for the cluster.
 
-The master waits to be elected in ZooKeeper. It then reads the registry (the durable state that earlier leaders stored),
-and starts to serve. A master that is not elected redirects requests to the leader (307), or answers 503 if there is no
-leader. While a new leader reads the registry, it keeps the requests of agents and schedulers waiting. A refusal would
-make them pause before their next try, and so delay the failover.
+The master waits to be elected in ZooKeeper. The elected master reads the registry (the durable state that earlier
+leaders stored), and starts to serve. A master that is not elected redirects requests to the leader (307), or answers
+503 if there is no leader.
 
-A leader that is deposed, or can no longer be sure that it leads, exits at once. Its service manager then starts it
-again as an ordinary candidate.
+While a new leader reads the registry, it keeps the requests of agents and schedulers waiting instead of refusing them.
+A refused client would pause before its next try, which would delay the failover.
+
+A leader exits at once if it is deposed, or can no longer be sure that it leads. The service manager, such as systemd,
+then starts the master again as an ordinary candidate.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ _LOCAL_PATHS = ("/health", "/version", "/flags", "/metrics/", "/files/", "/loggi
 """The paths that every master answers itself, leader or not, with or without the prefix `/master`."""
 _REDIRECT_PATHS = ("/redirect", "/master/redirect")
 _PATHS_AWAITING_RECOVERY = (agent_protocol.PATH, "/api/v1/scheduler")
-"""The paths of agents and schedulers, whose requests wait while a new leader reads the registry."""
+"""The paths that agents and schedulers request. These requests wait while a new leader reads the registry."""
 
 
 def abort(reason: str, status: int = 1) -> NoReturn:
@@ -52,13 +54,13 @@ def abort(reason: str, status: int = 1) -> NoReturn:
 
 
 class Leadership:
-    """Follows the election for one master, and decides which HTTP requests it may answer."""
+    """Follows the election for one master, and decides which HTTP requests that master may answer."""
 
     def __init__(self, master: Master, election: Election | None, *, is_mixed: bool = False) -> None:
         """Prepare to follow `election`, which is None if this is the only master.
 
-        Set `is_mixed` if some masters may accept only TLS and others only plain HTTP. Before a redirect, this master
-        then tests which scheme the leader accepts.
+        Set `is_mixed` if some masters may accept only TLS and others only plain HTTP, as while TLS is being turned on.
+        Before each redirect, this master then tests whether the leader expects HTTP or HTTPS.
         """
         self._master = master
         self._election = election

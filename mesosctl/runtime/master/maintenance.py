@@ -1,12 +1,12 @@
 """Manages the Mesos master's maintenance schedule: when machines will be unavailable, and which machines are down.
 
-Operators set the schedule, as described in Apache Mesos' docs/maintenance.md. The schedule is a list of *windows*, each
-with a period of unavailability and its machines. A *machine* is identified by the host name and IP address of its
-agents.
+Operators set the schedule, as described in Apache Mesos' docs/maintenance.md. The schedule is a list of *windows*. Each
+window has a period of unavailability and a list of machines. A *machine* is a host on which agents run, and is
+identified by its host name and IP address.
 
-A machine in the schedule is *draining*. Its offers show when it will be unavailable. The frameworks that use it get
-inverse offers, which ask them to leave. When an operator takes the machine *down*, its agents are removed. No agent can
-register from the machine until it is brought up again.
+A machine in the schedule is *draining*. Offers from the machine show when it will be unavailable. Frameworks that use
+the machine get an inverse offer, which is a request to leave. When an operator takes the machine *down*, its agents are
+removed. No agent can register from the machine until the machine is brought up again.
 """
 
 from __future__ import annotations
@@ -90,8 +90,9 @@ class Maintenance:
         return Schedule(tuple(windows.values()))
 
     def build_status(self) -> ClusterStatus:
-        """Return the machines that are down, and the draining machines with the frameworks' answers to inverse
-        offers.
+        """Return the machines that are down, and the machines that are draining.
+
+        Each draining machine comes with the frameworks' answers to its inverse offers.
         """
         draining, down = [], []
         for key, machine in self._machines.items():
@@ -104,10 +105,10 @@ class Maintenance:
         return ClusterStatus(tuple(draining), tuple(down))
 
     def update(self, schedule: Schedule) -> RegistryChange:
-        """Return the change that replaces the schedule. Machines that are down stay down, and new machines are
-        draining.
+        """Return the change that replaces the schedule.
 
-        Raises Refusal (400) if the schedule is invalid or leaves out a machine that is down.
+        Machines that are down stay down, and newly scheduled machines are draining. Raises Refusal (400) if the
+        schedule is invalid or leaves out a machine that is down.
         """
         new_machines: dict[tuple[str, str], Machine] = {}
         for number, window in enumerate(schedule.windows):
@@ -181,8 +182,8 @@ class Maintenance:
     def _apply_schedule(self, machines: dict[tuple[str, str], Machine]) -> None:
         """Make `machines` the current schedule, and update the agents.
 
-        Agents on machines that are down are removed. If an agent's unavailability has changed, its resources are
-        offered again, so that frameworks see the new time in the offers.
+        Agents on machines that are down are removed. If an agent's unavailability has changed, the agent's offers are
+        rescinded and made again, so that frameworks see the new time.
         """
         self._formerly_scheduled = (self._formerly_scheduled | self._machines.keys()) - machines.keys()
         self._machines = machines

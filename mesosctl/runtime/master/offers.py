@@ -1,13 +1,14 @@
 """Turns the decisions of the Mesos master's allocator into offers to frameworks, and takes offers back.
 
 An *offer* is a set of one agent's free resources that one framework may use. To *allocate* an agent means to ask the
-allocator who gets its free resources. The allocator counts offered resources as the framework's until the offer is
-accepted, declined, rescinded or timed out.
+allocator which frameworks get the agent's free resources. The allocator counts offered resources as used by the
+framework until the offer is accepted, declined, rescinded or timed out.
 
 This module runs the allocator:
 
 - every `allocation_interval`;
-- at the end of the current turn of the event loop, if agents or frameworks arrive or want offers again;
+- at the end of the current turn of the event loop, if an agent or a framework has arrived, or a framework has asked
+  for offers again;
 - shortly after resources have become free.
 """
 
@@ -29,7 +30,7 @@ from mesosctl.runtime.protocol.scheduler import Call, Event
 _GATHERING_SECONDS = 0.01
 """How long to wait after resources have become free. Resources freed meanwhile join the same allocation."""
 _SECONDS_PER_AGENT = 0.005
-"""The pause after an allocation of freed resources, for each agent in that allocation.
+"""For each agent in an allocation of freed resources, how long the next such allocation must wait.
 
 An offer that nobody wants costs the master and the frameworks a millisecond or two. Without the pause, a cluster where
 tasks end all the time could be kept busy by such offers.
@@ -41,11 +42,12 @@ class Offers:
 
     def __init__(self, state: State) -> None:
         self._state = state
+        # The allocator calls `freed` with the id of an agent on which resources have become free.
         state.allocator.freed = self.on_resources_freed
         self._requested_agents: set[str] | None = set()
         """The agents to allocate at the end of this turn of the event loop, or None for all agents."""
         self._requested_at: float | None = None
-        """When the allocation at the end of this turn was requested, or None if none is pending."""
+        """When the allocation at the end of this turn was requested, or None if no such allocation is pending."""
         self._freed: set[str] = set()
         """Agents with freed resources, to allocate soon."""
         self._next_freed_allocation_at = 0.0
@@ -91,7 +93,8 @@ class Offers:
     def rescind(self, offer: MasterOffer, *, recover: bool = True, filters: Filters | None = None) -> None:
         """Take an offer back and send its framework a RESCIND event.
 
-        Pass `recover=False` if the agent is no longer in the allocator, which then cannot take the resources back.
+        Normally the offer's resources are returned to the allocator. Pass `recover=False` to skip that if the agent has
+        already been removed from the allocator.
         """
         if recover:
             self.give_back(offer, filters)
@@ -151,7 +154,8 @@ class Offers:
             )
             self._record_offer(offer, framework, agent)
             message = build_offer_message(offer, framework, agent)
-            # Mark the offer if the agent's Docker engine is down, so that frameworks place containers elsewhere.
+            # `withheld(…).containers` is set while the agent's Docker engine is down. Mark the offer, so that
+            # frameworks place containers elsewhere.
             if self._state.allocator.withheld(agent.id).containers:
                 message = replace(message, attributes=(*message.attributes, docker_down.ATTRIBUTE))
             offers_by_framework.setdefault(framework.id, []).append(message)

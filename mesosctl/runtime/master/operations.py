@@ -1,8 +1,9 @@
 """Tells schedulers the result of their offer operations, such as RESERVE or CREATE, in the Mesos master.
 
-A scheduler asks for this feedback by giving the operation an id. This master completes or rejects every operation at
-once, so an operation has just one status, which is final. The status of a finished operation is repeated until the
-scheduler acknowledges it. Unacknowledged statuses are kept only in memory, so they are lost when the master fails over.
+A scheduler asks for this feedback by giving the operation an id. The master completes or rejects every operation at
+once, so an operation has just one status, which is final. The status of a successful ("finished") operation is repeated
+until the scheduler acknowledges it. Unacknowledged statuses are kept only in memory, so they are lost when another
+master takes over.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 
 _FIRST_RETRY_SECONDS = 10.0
-"""The delay before an unacknowledged status is first repeated. It doubles each time, up to `_MAX_RETRY_SECONDS`."""
+"""The delay before an unacknowledged status is first repeated. The delay then doubles, up to `_MAX_RETRY_SECONDS`."""
 _MAX_RETRY_SECONDS = 600.0
 
 
@@ -35,7 +36,7 @@ class _UnacknowledgedOperation:
 
 
 class Operations:
-    """Sends the statuses of operations, and keeps those that have not been acknowledged."""
+    """Sends the statuses of operations, and remembers each status until it is acknowledged."""
 
     def __init__(self, state: State) -> None:
         self._state = state
@@ -106,8 +107,8 @@ class Operations:
     def reconcile(self, framework: Framework, call: Call.ReconcileOperations) -> None:
         """Handle RECONCILE_OPERATIONS: send the status of the listed operations, or of all if the list is empty.
 
-        The statuses are sent without a `uuid`, so that they need no acknowledgement. The master forgets an operation
-        once its status is acknowledged, and reports the operation as OPERATION_UNKNOWN afterwards.
+        The statuses are sent without a `uuid`, which tells the scheduler not to acknowledge them. The master forgets an
+        operation once its status is acknowledged, and reports the operation as OPERATION_UNKNOWN afterwards.
         """
         if not call.operations:
             for (framework_id, _), waiting in self._waiting.items():

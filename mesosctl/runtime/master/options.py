@@ -1,6 +1,7 @@
-"""The settings of a Mesos master that are fixed while it runs: its identity, and the flags that its core needs.
+"""The settings of a Mesos master that are fixed while it runs: its identity, and the values of its flags.
 
-`program.py` builds them from the command line. Most fields have the name and the meaning of a flag of Apache Mesos.
+`program.py` builds the settings from the command line. Most fields have the name and the meaning of a flag of Apache
+Mesos.
 """
 
 from __future__ import annotations
@@ -20,21 +21,25 @@ class MasterOptions(msgspec.Struct, frozen=True):
     """The master's settings. All times are in seconds."""
 
     info: MasterInfo
-    """The master's own id and address. This id is the prefix of the ids of agents, frameworks and offers."""
+    """The master's own id and address. The ids of agents, frameworks and offers begin with the master's id."""
     allocation: AllocatorOptions = AllocatorOptions()
     offer_timeout: float | None = None
     agent_ping_timeout: float = 15.0
     max_agent_ping_timeouts: int = 5
     agent_reregister_timeout: float = 600.0
     watch_hosts: bool = False
-    """Whether to mark an agent unreachable before its pings time out, if its host is silent. See `host_watch.py`."""
-    watch_hosts_after_failover: bool = False
-    """Whether the same early detection applies to agents that have not returned after a failover.
+    """Whether to mark an agent unreachable before its pings time out, if its host does not answer over TCP.
 
-    Otherwise the master waits `agent_reregister_timeout` for these agents. This requires `watch_hosts`.
+    See `host_watch.py`.
+    """
+    watch_hosts_after_failover: bool = False
+    """Whether `watch_hosts` also applies to agents that have not returned after a failover to a new master.
+
+    If not, the master waits `agent_reregister_timeout` for these agents. This field has no effect without
+    `watch_hosts`.
     """
     agent_removal_interval: float = 0.0
-    """The least time between marking two agents unreachable."""
+    """After marking one agent unreachable, how long the master waits before it marks the next."""
     recovery_agent_removal_limit: float = 1.0
     """The share of the known agents, from 0 to 1, that may fail to return after a failover.
 
@@ -68,5 +73,5 @@ class MasterOptions(msgspec.Struct, frozen=True):
     """The access control lists that say what frameworks and agents may do, or None to allow everything."""
 
     def admits_role(self, role: str) -> bool:
-        """Check whether the flag `roles` allows a role."""
+        """Return whether frameworks may have this role, according to `roles`."""
         return role == "*" or self.roles is None or role in self.roles

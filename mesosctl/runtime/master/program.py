@@ -1,7 +1,7 @@
 """The main program of `mesos-master`: builds the server from the command-line flags and runs it.
 
-It connects the HTTP server, the leader election in ZooKeeper and the *registry*, which is the master's durable storage.
-`__main__.py` starts `DAEMON`, which parses the flags and calls `run`.
+This module connects the HTTP server, the leader election in ZooKeeper and the *registry*, which is the master's durable
+storage. `__main__.py` starts `DAEMON`, which parses the flags and calls `run`.
 """
 
 from __future__ import annotations
@@ -51,18 +51,19 @@ PROGRAM = "mesos-master"
 COLLECT_AFTER = 50_000
 """The number of new objects after which Python collects garbage.
 
-Most of a master's objects are permanent. With the default threshold, scanning them took a third of its time.
+Most of a master's objects are permanent. With Python's default threshold, the master spent a third of its time scanning
+those objects.
 """
 _PING_TIMERS = frozenset({"agent_ping_timeout", "max_agent_ping_timeouts"})
 """The flags that say how long to wait for an agent that misses pings.
 
-If an operator sets one of these flags, the master obeys it, and turns `quick_agent_detection` off.
+`quick_agent_detection` can give up on an agent sooner than these flags say. So if an operator sets one of these flags,
+the master turns `quick_agent_detection` off.
 """
 _FAILOVER_TIMERS = frozenset({"agent_reregister_timeout", "recovery_agent_removal_limit"})
-"""The flags that say how long to wait for an agent after a failover.
+"""The flags that say how to treat agents that are missing after a failover to a new master.
 
-If an operator sets one of these flags, `quick_agent_detection` does not apply to agents that are missing after a
-failover.
+If an operator sets one of these flags, `quick_agent_detection` does not apply to those agents.
 """
 log = logging.getLogger(PROGRAM)
 
@@ -84,6 +85,7 @@ async def run(flags: MasterFlags) -> None:
         log.warning("%s", warning)
 
     server = Server(master_options, create_storage(flags, election))
+    # `plain_too` means that the TLS port also accepts plain HTTP.
     accepts_tls_and_plain = bool(tls_settings and tls_settings.plain_too)
     leadership = Leadership(server.master, election, is_mixed=accepts_tls_and_plain)
     # Before it sends anything, the server checks that this master still leads.
@@ -105,7 +107,8 @@ async def run(flags: MasterFlags) -> None:
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
 
-    # Schedulers that use the old libmesos driver speak another protocol on the same port.
+    # Schedulers that use the old libmesos driver speak another protocol on the same port. The master must also connect
+    # back to such a scheduler, which `Dialer` does.
     advertised = format_host_and_port(address.ip, address.port) if flags.advertise_ip or flags.advertise_port else None
     drivers = Drivers(
         server,
@@ -201,7 +204,10 @@ def build_master_options(flags: MasterFlags, address: ServerAddress) -> MasterOp
 
 
 def create_master_info(address: ServerAddress) -> MasterInfo:
-    """Create the MasterInfo of this master, with a new id. Its `ip` is in network byte order, as clients expect."""
+    """Create the MasterInfo of this master, with a new id.
+
+    The field `ip` is a number in network byte order, as clients expect.
+    """
     kinds = MasterInfo.Capability.Type
     return MasterInfo(
         id=str(uuid.uuid4()),
@@ -212,7 +218,7 @@ def create_master_info(address: ServerAddress) -> MasterInfo:
         version=VERSION,
         address=basics.Address(hostname=address.hostname, ip=address.ip, port=address.port),
         # The capability QUOTA_V2 is left out here, and shown only in /state. The protobuf definitions of Mesos 1.11
-        # have no name for it, and the client library mesos-go rejects it.
+        # have no name for this capability, and the client library mesos-go rejects a MasterInfo that contains it.
         capabilities=tuple(MasterInfo.Capability(type=kind) for kind in (kinds.AGENT_UPDATE, kinds.AGENT_DRAINING)),
     )
 

@@ -1,7 +1,7 @@
 """Checks and stores quota in the Mesos master: the guarantees and limits on resources that operators set for roles.
 
 The cluster's resources are shared among *roles*, which have names such as `dev` or `dev/web`. Only top-level roles can
-have quota, and a role's quota also covers the roles below it. The checks are those of Apache Mesos
+have quota, and a role's quota also covers the roles below it. This module makes the same checks as Apache Mesos
 (src/master/quota_handler.cpp). `allocator/quota.py` enforces the quota.
 """
 
@@ -31,8 +31,8 @@ _Scalars = Mapping[str, Value.Scalar]
 class Quotas:
     """Handles the operators' quota calls.
 
-    The methods that change quota only check the call. They return a `RegistryChange`, which consists of records and a
-    function. The caller stores the records, and then calls the function to apply the change.
+    `update`, `set` and `remove` change nothing themselves. They check the call and return a `RegistryChange`, which
+    consists of records and a function. The caller stores the records, and then calls the function to apply the change.
     """
 
     def __init__(self, state: State, offers: Offers) -> None:
@@ -104,8 +104,8 @@ class Quotas:
     def remove(self, role: str, path: str | None = None) -> RegistryChange:
         """Return the change that removes a role's quota. Raises Refusal (400) if the role is unknown or has no quota.
 
-        This serves the call REMOVE_QUOTA, and also `DELETE /quota/ROLE`. That endpoint passes its `path`, which appears
-        in the error messages.
+        This serves both the call REMOVE_QUOTA and the endpoint `DELETE /quota/ROLE`. For the endpoint, `path` is the
+        URL's path, which appears in the error messages.
         """
         where = f" for path '{path}'" if path else ""
         if not self._state.options.admits_role(role):
@@ -161,7 +161,8 @@ class Quotas:
     def _find_exceeded_limits(self, config: QuotaConfig) -> str | None:
         """Return an error message if the role already uses more than its new limits, or else None."""
         consumed = self._state.allocator.consumed_quota(config.role)
-        # The allocator counts offered resources as consumed, but the role is not using them yet.
+        # The allocator counts offered resources as consumed, but the role is not using them yet, so subtract them.
+        # Reserved resources count as consumed in any case.
         for offer in self._state.offers.values():
             if offer.role == config.role or is_below(offer.role, config.role):
                 consumed.subtract(offer.resources.select_unreserved().quantities())

@@ -36,7 +36,7 @@ class RateLimiter:
 
 @dataclass
 class _Queue:
-    """The rate limit of one principal. All principals without their own limit share one more `_Queue`."""
+    """The rate limit of one principal, or the single limit that all principals without their own limit share."""
 
     seconds: float
     """The least time from one call to the next."""
@@ -47,7 +47,7 @@ class _Queue:
 
 
 class Throttle:
-    """Limits the calls per second of frameworks, by principal (the identity that a framework calls under).
+    """Limits the calls per second of frameworks, for each principal (the name under which a framework logs in).
 
     Calls beyond the limit wait for their turn. If too many calls are waiting, further calls are refused. See Apache
     Mesos' docs/framework-rate-limiting.md.
@@ -59,7 +59,7 @@ class Throttle:
         self._others = _make_queue(limits.aggregate_default_qps, limits.aggregate_default_capacity)
 
     def delay(self, principal: str | None) -> float:
-        """Reserve the next turn for a call, and return how many seconds the call must wait for it.
+        """Reserve the next turn for a call, and return how many seconds the call must wait until that turn.
 
         Raises Refusal (503) if too many calls are waiting.
         """

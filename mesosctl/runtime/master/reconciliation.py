@@ -1,7 +1,7 @@
-"""Handles a scheduler's RECONCILE call, which asks the Mesos master for the state of its tasks, and its KILL call.
+"""Handles two calls of a scheduler to the Mesos master: RECONCILE, which asks for the states of tasks, and KILL.
 
-If RECONCILE lists no tasks, the scheduler gets a status update for each task that has not ended. Otherwise it gets the
-first of these that applies for each listed task:
+If RECONCILE lists no tasks, the scheduler gets a status update for each of its tasks that has not ended. Otherwise,
+the answer for each listed task is the first case that applies:
 
 1. the task's latest state, if the master knows the task;
 2. no answer, if the task's agent may still register again after a failover of the master;
@@ -45,7 +45,7 @@ class MasterReconciliation:
     def kill(self, framework: Framework, call: Call.Kill) -> None:
         """Tell a task's agent to kill the task. For an unknown task, send the status that RECONCILE would send.
 
-        The call is ignored if it names an agent that does not have the task.
+        The call is ignored if it names another agent than the task's.
         """
         agent_id = call.agent_id.value if call.agent_id else None
         task = framework.tasks.get(call.task_id.value)
@@ -96,7 +96,9 @@ class MasterReconciliation:
         self._state.send_status_update(framework, msgspec.structs.replace(status, unreachable_time=since))
 
     def _make_latest_status(self, framework: Framework, task: MasterTask) -> TaskStatus:
-        """Return a status that repeats the task's state as it was last sent to the framework (`task.told`)."""
+        """Return a status that repeats what the framework was last told about the task. `task.told` is that last
+        status.
+        """
         status = self._state.make_status(
             framework, task.id, task.agent_id, task.last_sent_state, _REASON, "Reconciliation: Latest task state"
         )
