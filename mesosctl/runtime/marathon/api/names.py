@@ -1,8 +1,8 @@
 """The handler of `/v2/names` in Marathon's REST API, which lists the DNS names and VIPs of apps and pods.
 
-A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a service that
-serves these names and VIPs, and that long-polls this route. The service sends `?after=DIGEST`, where the digest
-identifies the state that it already has. The response contains the apps that have changed since that state.
+A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a DNS service that
+serves these names and VIPs. The service long-polls this endpoint with `?after=DIGEST`, where the digest identifies the
+state that the service already has. The response contains the apps that have changed since that state.
 
 `NameTable` holds the names of all apps. After a change, the table is computed and encoded once, and all waiting hosts
 get the same response. A "spec" is the definition of an app or a pod.
@@ -45,7 +45,8 @@ from mesosctl.shared.marathon_model.names import (
 WAIT_SECONDS = 5.0
 """How long a polling request waits for the names to change.
 
-A Marathon that is not the leader forwards the request with a timeout, so this wait must be shorter.
+The request may have been forwarded by a Marathon that is not the leader. This wait must be shorter than that Marathon's
+timeout.
 """
 _RECHECK_SECONDS = 1.0
 """How often the table is recomputed during a deployment, because a task that becomes ready causes no event."""
@@ -71,7 +72,9 @@ class NameTable:
     def __init__(self) -> None:
         self._epoch, self._serial = secrets.token_hex(8), 0
         self._apps: dict[str, tuple[int, NamedApp | None]] = {}
-        """For each app's id, the serial number of its last change and its names. A removed app has None as names."""
+        """For each app's id, the serial number of the app's last change, and its names. The names of a removed app are
+        None.
+        """
         self._response_template = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
         """A response without apps. It supplies the other fields of every response, such as the leaders' addresses."""
         self._encoded_responses: dict[int, bytes] = {}
@@ -87,8 +90,9 @@ class NameTable:
         `template` is a response without apps. It supplies the other fields, such as the leaders' addresses.
         """
         if len(self._apps) > len(apps) + _MAX_REMOVED_APPS:
-            # Forget the removed apps, so that the table does not grow forever. The dummy digest makes the comparison of
-            # the templates below fail, so that this update counts as a change.
+            # The table has too many entries for removed apps. Empty it and begin a new epoch, so that it does not grow
+            # forever. Storing a template with a dummy digest makes the comparison below find a difference, so that this
+            # update counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
             self._response_template = msgspec.structs.replace(template, digest="differs")
 
@@ -147,9 +151,9 @@ class NameRoutes:
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None
         self._lost_names_cache: tuple[Group | None, dict[str, dict[str, str]]] = (None, {})
-        """The result of `find_lost_names`, and the root group for which it was computed.
+        """The root group for which `find_lost_names` was last called, and the result.
 
-        If two apps ask for the same name, one app gets it. For the other app, it is a "lost name".
+        If two apps ask for the same name, one app gets the name. For the other app, the name is "lost".
         """
 
     def routes(self) -> list[web.RouteDef]:
@@ -170,7 +174,8 @@ class NameRoutes:
                 request, {"apps": self.compute_app_names(only_id), "attached": marathon.has_names}
             )
 
-        # Record that a host's DNS service is polling. `marathon.has_names` is true for as long as one does.
+        # Record that a host's DNS service is polling. `marathon.has_names` stays true as long as such requests keep
+        # coming.
         marathon.note_names()
         if self._watching is None or self._watching.done():
             self._refresh_table()
@@ -191,7 +196,8 @@ class NameRoutes:
             try:
                 began = time.monotonic()
                 self._refresh_table()
-                # In a large cluster, events never stop and a refresh is slow. So the pause below grows with this time.
+                # In a large cluster, events never stop and a refresh is slow. The loop therefore pauses for four times
+                # as long as the refresh took, and so uses at most a fifth of the CPU.
                 refresh_seconds = time.monotonic() - began
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS if context.core.deployments else WAIT_SECONDS):
@@ -233,7 +239,8 @@ class NameRoutes:
 def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
     """Return the DNS names, tasks and VIPs of one app or pod, with a message for each name that cannot be served.
 
-    `lost_to` has the names that this app asks for but does not get. Each maps to the id of the app that gets the name.
+    `lost_to` has the names that this app asks for but does not get. It maps each such name to the id of the app that
+    gets the name.
     """
     staying_instances = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
@@ -309,10 +316,10 @@ def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, po
 
 
 def _find_port_address(instance: Instance, index: int) -> tuple[str, int] | None:
-    """Return the address and the port number at which the instance's port with this index is reached, or None.
+    """Return the address and port number at which one of the instance's ports can be reached, or None.
 
-    If the port is mapped to the host, these are the agent's address and the host port. Otherwise they are the
-    container's own address and port.
+    `index` is the port's position in the app's definition. For a port that is mapped to the host, the result is the
+    agent's address and the host port. Otherwise the result is the container's own address and port.
     """
     host_ports = _list_host_ports(instance)
     if index < len(host_ports) and (host_port := host_ports[index]):

@@ -1,9 +1,10 @@
 """Decides which Docker apps get the mark `neverRoot`. The agents do not run a marked app's tasks as root.
 
-A container that runs as root and has a volume could be used to become root on the host. So when a user who is not an
-admin deploys such an app, Marathon marks it. An app can also ask for the mark with the label `MESOSCTL_NEVER_ROOT`.
+A container that runs as root and has a volume could be used to become root on the host. So Marathon marks an app with a
+volume if a user who is not an admin deploys it. An app can also ask for the mark with the label `MESOSCTL_NEVER_ROOT`.
 
-The mark is stored in the app's `versionInfo`. `mesosctl.runtime.container_rights` describes how the agents enforce it.
+The mark is stored in the app's `versionInfo`. `mesosctl.runtime.container_rights` describes how the agents enforce the
+mark.
 """
 
 from __future__ import annotations
@@ -39,30 +40,32 @@ def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, use
 def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, users: TaskUsers) -> bool:
     """Return whether an app must have the mark after it changes from `before` (None if it is new) to `after`.
 
-    A "resident" app has persistent volumes. Their files belong to the Unix account under which the app has run so far.
-    Setting or clearing the mark could change that account, and lock the app out of its own data. So these rules avoid
-    changing the mark of a resident app while the field `user` stays the same.
+    A "resident" app has persistent volumes. The files in those volumes belong to the Unix account under which the app
+    has run so far. Setting or clearing the mark could change that account, and lock the app out of its own data. So a
+    resident app normally keeps its marked or unmarked state as long as its field `user` stays the same.
     """
     if NEVER_ROOT in after.labels:
         return True
 
-    # A resident app keeps its mark, and so does an app that got the mark through the label, unless `user` changes.
+    # While `user` stays the same, two kinds of marked apps keep the mark: resident apps, and apps that had the label.
     if isinstance(before, App) and before.is_never_root:
         has_lasting_mark = before.resident or NEVER_ROOT in before.labels
         if has_lasting_mark and before.user == after.user:
             return True
 
-    # An admin's change adds no mark. If the new definition already has the mark, it stays unless `user` changes.
+    # An admin's change never adds the mark. But `after` may have inherited the mark from the stored definition, and
+    # then keeps it unless `user` changes.
     if login is None:
         return after.is_never_root and before is not None and before.user == after.user
 
-    # An unmarked resident app without a `user` was defined by an admin. It may need root to read its data.
+    # Only an admin can have defined a resident app that has neither the mark nor a `user`. Such an app may need root to
+    # read its data, so it stays unmarked.
     was_resident_without_user = before is not None and before.resident and before.user is None
     if was_resident_without_user and after.user is None:
         return False
 
-    # Some fields, such as volumes, are allowed to this user only if the app is marked. Mark the app if it has any of
-    # those.
+    # This user may use some fields, such as volumes, only in a marked app. To find out whether the app has such a
+    # field, compare what would be forbidden with and without the mark.
     unmarked, marked = _with_mark(after, is_never_root=False), _with_mark(after, is_never_root=True)
     return find_forbidden_privileges(login, unmarked, users) != find_forbidden_privileges(login, marked, users)
 

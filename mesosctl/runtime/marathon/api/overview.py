@@ -100,7 +100,7 @@ def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     """Return a warning for each problem in the labels that configure the ingress.
 
     There are no warnings if the cluster has no ingress. The labels may then be meant for another load balancer, which
-    may understand labels that the ingress does not.
+    has different rules.
     """
     if not marathon.has_ingress:
         return []
@@ -110,8 +110,8 @@ def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     else:
         # `exposure` is what the app's labels ask of the ingress: a route for each published port.
         exposure = marathon.routes.apps[spec.id].exposure
-        # A problem with `blocks_port` keeps its port from being served. If the port's route is listed as refused, the
-        # status of the route's URL already shows that problem, so no warning is needed.
+        # A problem with `blocks_port` prevents a port from being served. If that port's route is in `exposure.refused`,
+        # the user already sees the problem in the status of the route's URL. A warning would only repeat it.
         refused_port_indexes = {route.index for route in exposure.refused}
         messages = [
             str(problem)
@@ -138,8 +138,7 @@ def _warn_of_old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarni
 def _warn_of_rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield a warning for each of the app's secrets that was rolled back to an earlier value.
 
-    The person who set the newer value may not know about the rollback. They may already have revoked the earlier value,
-    so that it no longer works.
+    The person who set the newer value may not know about the rollback, and may already have revoked the earlier value.
     """
     for _, name in secret_sources(spec):
         if (stored_secret := marathon.secrets.sealed.get(name)) and stored_secret.is_rollback:

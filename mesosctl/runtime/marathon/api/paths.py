@@ -45,13 +45,13 @@ def make_routes_below(
     Each pattern is a regular expression for the rest of the path. Before matching, repeated and trailing slashes are
     removed, and an empty rest becomes `/`. Normally the first pattern that matches is used.
 
-    A pattern's first captured group is the id. In `Route.name`, the id becomes a placeholder that is named by `first`,
-    and any other group becomes `{name}`. So `(/.+)/versions/([^/]+)` below `/v2/apps` becomes
+    A pattern's first captured group is the id, and `first` is the name for that group in `Route.name`. Any other group
+    is called `name`. With `first="app"`, the pattern `(/.+)/versions/([^/]+)` below `/v2/apps` is named
     `/v2/apps/{app}/versions/{name}`.
 
-    A path can be ambiguous: `/celery/tasks` may be an app, or the tasks of the app `/celery`. If `exists` is given, a
-    pattern that captures an existing id is preferred. If neither app exists, a GET request goes to a pattern with a GET
-    handler, so that the response is 404 and not 405.
+    A path can be ambiguous: `/celery/tasks` may mean the app `/celery/tasks`, or the tasks of the app `/celery`. If
+    `exists` is given, the pattern whose id exists is preferred. If neither id exists, a GET request goes to a pattern
+    that has a GET handler, so that the response is 404 and not 405.
     """
     handle = _PatternDispatcher(path, patterns, first, exists).handle
     return [web.route(method, pattern, handle) for pattern in (path, path + "/{path:.*}") for method in _METHODS]
@@ -125,6 +125,7 @@ class _PatternDispatcher:
 
     def _format_route_name(self, method: str, pattern: str) -> str:
         """Turn a pattern into the name of its route, by replacing each captured group with a placeholder."""
+        # Some patterns allow an optional slash, `/?`, which does not belong in the name.
         pattern = pattern.replace("/?", "")
         # The first group, the id, includes its leading slash, so the slash is put back before the placeholder.
         with_id_placeholder = re.sub(r"\(.*?\)", f"/{{{self._id_parameter}}}", pattern, count=1)

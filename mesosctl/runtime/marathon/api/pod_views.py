@@ -102,8 +102,8 @@ def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
 def render_killed_instance(marathon: Marathon, instance: Instance) -> Json:
     """Return the JSON with which the API confirms that an instance is killed.
 
-    Marathon's documentation promises the instance's status, but Marathon 1.5 really sends other fields. Clients rely on
-    those, so the result has both.
+    The original Marathon's documentation promises the instance's status here, but Marathon 1.5 really sends a different
+    set of fields. Clients rely on the real fields. So the result has both the status and those fields.
     """
     agent, pod = instance.agent, instance.app
     start_times = [task.started_at for task in instance.tasks if task.started_at is not None]
@@ -235,7 +235,7 @@ def _round_amount(value: float) -> float:
 def _render_termination(failure: Json) -> Json:
     """Return an entry of `terminationHistory` for a failed task."""
     return {
-        # The task's id is the instance's id, followed by two more parts that are separated by dots.
+        # Recover the instance's id by removing the last two dot-separated parts of the task's id.
         "instanceID": failure["taskId"].rsplit(".", 2)[0],
         "terminatedAt": failure["timestamp"],
         "message": failure["message"] or failure["state"],

@@ -4,9 +4,9 @@ This is part of Marathon's REST API. A pod is a group of containers that run tog
 cannot be updated in part: a request always has the whole definition. In a path, a subresource follows the pod's id
 after `::`, as in `/v2/pods/shop/web::status`.
 
-Long responses are encoded in pieces, so that other requests are served meanwhile. `LazyList(render, items)` is a lazy
-list, whose items are rendered only during that encoding. With `make_shared_response`, concurrent requests for the same
-URL share one response.
+Long responses are encoded in pieces, so that other requests are served meanwhile. `LazyList(render, items)` calls
+`render` for each item only during that encoding. With `make_shared_response`, concurrent requests for the same URL
+share one response.
 """
 
 from __future__ import annotations

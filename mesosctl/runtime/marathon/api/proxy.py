@@ -81,9 +81,12 @@ class Proxy:
         """The leader that was contacted last, and the TLS settings for it (None for plain HTTP)."""
 
         self._waiting: dict[asyncio.Timeout, str] = {}
-        """The forwarded requests that have no response yet. Maps each request's timeout to the leader that it
-        awaits.
+        """The forwarded requests that have no response yet.
+
+        The key is the request's timeout object, and the value is the address of the leader to which the request was
+        sent.
         """
+        # `leadership` calls this callback whenever the leader may have changed.
         leadership.follow = self._on_leader_change
 
     async def __aenter__(self) -> Self:
@@ -101,8 +104,8 @@ class Proxy:
     def middleware(self) -> Middleware:
         """Return the middleware that handles a request locally if this Marathon leads, and forwards it otherwise.
 
-        If the leader changes while a request is being forwarded, the request is sent again to the new leader. The
-        exception is a request for a change that the former leader may already have carried out.
+        If the leader changes while a request is being forwarded, the request is normally sent again to the new leader.
+        A request that changes something is not sent again if the former leader may have received it.
         """
 
         @web.middleware
@@ -128,6 +131,8 @@ class Proxy:
                     # The leader has not seen the request, so it is safe to send it to a successor.
                     if not await _wait_until(partial(self._is_replaced, leader)):
                         raise ApiError(502, "Connection to leader refused.") from None
+                # The leader was replaced while the request was under way. Only a read is repeated, because the old
+                # leader may already have carried out a write.
                 except TimeoutError:
                     # The leader was replaced. Only reads are repeated, because the old leader may have carried out a
                     # write.
@@ -160,7 +165,10 @@ class Proxy:
                 timeout.reschedule(0)  # expires at once
 
     async def _wait_for_leader(self) -> None:
-        """Wait until any Marathon leads. Raise a 503 error if there is still no leader after `WAIT_SECONDS`."""
+        """Wait until this Marathon is ready to serve as the leader, or until another Marathon leads.
+
+        Raise a 503 error if neither has happened after `WAIT_SECONDS`.
+        """
         leadership = self._leadership
         if not await _wait_until(lambda: leadership.serves or leadership.leader not in (None, leadership.own)):
             raise ApiError(503, "Could not determine the current leader")

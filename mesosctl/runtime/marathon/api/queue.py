@@ -35,8 +35,8 @@ class Queue:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item.
 
-        Concurrent requests share one response, which is built by calling `view`. `LazyList` is a lazy list: each item
-        is rendered only while the response is encoded.
+        Concurrent requests share one response, which is built by calling `view`. With `LazyList`, each item is rendered
+        only when the encoder reaches it.
         """
         embed = request.query.getall("embed", [])
 
@@ -73,7 +73,7 @@ class Queue:
 def _render_item(item: QueueItem, with_offers: bool) -> Json:
     """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen.
 
-    Marathon's versions are timestamps, so `format_version` is used to format any time.
+    `format_version` formats any time as ISO 8601. It has that name because Marathon's versions are timestamps.
     """
     delay_left = max(0.0, item.delayed_until - time.time())
     summary: Json = {

@@ -1,7 +1,7 @@
 """Fetches the CPU, memory and disk that an app's instances really use right now, for `/v2/overview/usage`.
 
-The agents do the measuring. Marathon asks them through the Mesos master. It passes on the credentials of the user who
-made the request, so that Mesos decides who may see the numbers.
+The agents do the measuring, and Marathon asks them through the Mesos master. Marathon passes on the credentials of the
+user who made the request, so that Mesos decides who may see the numbers.
 """
 
 from __future__ import annotations
@@ -87,7 +87,8 @@ async def _fetch_agent_usage(
             aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers) as session,
             session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer,
         ):
-            # Passing on a 401 would make the browser forget its credentials for Marathon.
+            # Report both statuses as 403. If Marathon answered with 401, a browser would forget the user's password for
+            # Marathon.
             if answer.status in (401, 403):
                 raise ApiError(403, "Mesos does not let this login see what tasks use")
             if answer.status != 200:

@@ -1,8 +1,8 @@
 """Hides sensitive values in Marathon's responses and events from users who may not change the app.
 
-These values are environment variables, Docker parameters, registry passwords and credentials in URLs, as
-`mesosctl.runtime.hidden_values` defines. Redaction works on the finished JSON of every response and event, so that a
-new route cannot forget it.
+The sensitive values are environment variables, Docker parameters, registry passwords and credentials in URLs.
+`mask_value` replaces them by asterisks. Redaction works on the finished JSON of every response and event, so that the
+author of a new route cannot forget to redact.
 
 A "login" is the caller's account. Admins see everything, and an account of the kind `deploy` sees the apps of its own
 groups in full.
@@ -25,9 +25,10 @@ from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
 _SERVICE_ACCOUNT_KINDS = ("names", "ingress")
-"""The kinds of account that the DNS service and the load balancer use.
+"""The kinds of account that the DNS service and the load balancer use. Their responses are not redacted.
 
-These accounts cannot read the definitions of apps. Each service needs the response of its own endpoint unredacted.
+Each of these services needs the complete response of its own endpoint. The accounts have no access to the definitions
+of apps.
 """
 _OWNER_FIELDS = ("appId", "runSpecId", "id")
 """Fields that tell which app an object belongs to."""
@@ -71,8 +72,8 @@ async def redact_json(json: bytes, login: LoginEntry) -> bytes:
 def _redact_value(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
     """Return a copy of a decoded JSON value, in which asterisks replace whatever this user may not see.
 
-    `is_own` says whether the value belongs to an app or a job that the user may change. A nested value inherits
-    `is_own` from the enclosing object, unless it has the id of an app or a job itself.
+    `is_own` says whether the value belongs to an app or a job that the user may change. Nested values inherit `is_own`.
+    But if an object contains the id of an app or a job, `is_own` is decided anew for that object.
     """
     if isinstance(value, list):
         return [_redact_value(item, login, is_own=is_own) for item in value]

@@ -5,8 +5,9 @@ instance stopped, so that the client can read or fill the volumes. A move to ano
 `hold`, `switch` and `finish`, and the client copies the data before `switch`. These handlers only parse the requests.
 `core/residents.py` carries out the steps and describes them.
 
-An instance's "incarnation" is a number that grows with each of its tasks. A client sends the incarnation that it last
-saw. If a task has run since then, the data may have changed, and the request is refused.
+An instance's "incarnation" is a counter that goes up whenever the instance starts a new task. With `hold` and `switch`,
+a client sends the incarnation that it last saw. If a task has run since then, the data may have changed, and the
+request is refused.
 """
 
 from __future__ import annotations
@@ -103,8 +104,8 @@ class ResidentRoutes:
         """Respond with all resident instances, and with flags that tell clients which features this Marathon has."""
         residents = self._context.marathon.residents
         views = ResidentList(tuple(map(residents.describe, residents.all())), adds_on_host=True, starts_over=True)
-        # Clients delete data based on this list. Wait until the listed state is stored, so that a new leader cannot
-        # contradict it.
+        # Clients delete data based on this list. So wait until the listed state is stored. Otherwise Marathon could
+        # fail, and the next leader could load an older state that still needs the data.
         await self._context.writer.flush()
         return make_json_response(request, views)
 
@@ -138,9 +139,10 @@ class ResidentRoutes:
         return await self._respond_when_stored(request, instance.id)
 
     async def rename(self, request: web.Request) -> web.Response:
-        """Set the host name for the container of a held instance.
+        """Set the host name that the container of a held instance will have.
 
-        Some programs store their data under their host name, so restored data needs the name that it was written with.
+        Some programs store their data under their host name. They find restored data only if they get their old name
+        back.
         """
         call, instance = await _read_body(request, _RenameCall), self._get_instance(request)
         self._context.marathon.residents.set_hostname(instance, call.hostname)
@@ -177,9 +179,9 @@ class ResidentRoutes:
         return await self._respond_when_stored(request, instance.id)
 
     async def start_over(self, request: web.Request) -> web.Response:
-        """Abandon the instance's volumes on a lost host, and give it new volumes.
+        """Abandon the instance's volumes on a lost host, like `give_up`, but in preparation for a restore.
 
-        The instance is held, so that a client can fill the new volumes from a backup.
+        The instance gets new volumes and is held, so that a client can fill the volumes from a backup.
         """
         call, instance = await _read_body(request, _StartOverCall), self._get_instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
