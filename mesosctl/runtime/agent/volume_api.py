@@ -3,7 +3,7 @@
 The trash (`trash.py`) keeps the data of each destroyed volume for a while, as an "entry".
 
     GET  /volumes[?measure=true]    the volumes and the entries of the trash, optionally with their sizes
-    GET  /set-aside                 the volumes that cannot be used, and resources that are held but do not exist
+    GET  /set-aside                 the volumes that cannot be used, and the resources that the agent is short of
     POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
     POST /trash/purge       {"entry": ID}
     POST /trash/receive     {"volume": PERSISTENCE_ID}, answered with {"entry": ID, "path": DIRECTORY}
@@ -52,10 +52,14 @@ _DISK_WORK_TIMEOUT_SECONDS = 20.0
 
 
 class Purge(msgspec.Struct, forbid_unknown_fields=True):
+    """The body of `/trash/purge`."""
+
     entry: str
 
 
 class Receive(msgspec.Struct, forbid_unknown_fields=True):
+    """The body of `/trash/receive`."""
+
     volume: str
 
 
@@ -65,9 +69,9 @@ class Restore(msgspec.Struct, forbid_unknown_fields=True):
     entry: str
     volume: str = ""
     replace: bool = False
-    """Allow the volume to have data already. That data is moved to the trash."""
+    """Whether the volume may have data already. That data is then moved to the trash."""
     claim: str = ""
-    """Give the data to the next volume that is created with an id that begins with this prefix."""
+    """The prefix of a volume id. The next volume that is created with such an id gets the entry's data."""
 
 
 class VolumeApi:
@@ -142,9 +146,10 @@ class VolumeApi:
         return SetAsideItems((*volumes, *shortfalls))
 
     async def _handle_restore(self, request: web.Request) -> web.Response:
-        """Put an entry's data into an existing volume, or claim the data for a volume that will be created.
+        """Put an entry's data into an existing volume, or reserve ("claim") the data for a future volume.
 
-        Nothing is awaited between the checks and the change, so no task can start to use the volume in between.
+        The handler does not await anything between its checks and the change, so no task can start to use the volume in
+        between.
         """
         permit = permit_of(request)
         call = await _read_call(request, Restore)
@@ -217,8 +222,8 @@ class VolumeApi:
         """
         volume = self._get_writable_volume(call.volume, permit)
         path = self._path(volume)
-        # If the old volume was a whole file system, the data is still inside the old volume's directory (`origin`). The
-        # new volume must then have the same directory.
+        # `inside` means that the old volume was a whole file system. Its data is then still inside the old volume's
+        # directory (`origin`), so the new volume must have the same directory.
         if entry.record.inside:
             is_on_its_disk = entry.origin == path
         else:
@@ -253,8 +258,9 @@ class VolumeApi:
     def _find_executors_using(self, volume: Resource) -> list[str]:
         """Return the ids of the executors that use a volume.
 
-        A command executor runs a single task, and that task's volumes are mounted in its container. Such an executor
-        still uses the volumes after the task has ended, until all processes of the container have exited.
+        A command executor runs a single task, and that task's volumes are mounted in the executor's container. So the
+        executor still counts as using the volumes after the task has ended, until all processes of the container have
+        exited.
         """
         executor_ids = []
         for _, executor in self._agent.registry.executors():
@@ -289,15 +295,16 @@ class VolumeApi:
         }
 
     def _room_view(self, path: Path, *, has_own_disk: bool, is_young: bool) -> Json:
-        """Return the JSON fields that tell how close the trash on the disk of `path` is to being deleted early.
+        """Return JSON fields that tell how soon trash on the disk of `path` would be deleted for lack of space.
 
-            trash_room            the bytes that can be written before trash is deleted to restore the headroom
+        The garbage collector deletes trash if less than the headroom is free. But trash is "young" during its first
+        day, and young trash is deleted only from a full disk. For an existing volume, `is_young` is True, because its
+        data would be young trash if the volume were destroyed now.
+
+            trash_room            the bytes that can be written before less than the headroom is free
             young_trash_room      the bytes that can be written before the disk is full; None unless `is_young`
-            room_until_filling    the bytes that can be written before the disk comes close to its headroom
+            room_until_filling    the bytes that can be written before the free space comes close to the headroom
             trash_limit           the fraction of the disk that may be in use before trash is deleted
-
-        Trash is "young" during its first day, and young trash is deleted only from a full disk. For an existing volume,
-        `is_young` is True, because its data would be young trash if the volume were destroyed now.
 
         All values are None if the collector never deletes trash from the disk, or if the disk cannot be measured.
         """
@@ -330,6 +337,7 @@ def _volume_view(volume: Resource, path: Path, disk: Path) -> Json:
 
 
 def _get_creator(volume: Resource) -> str | None:
+    """Return the principal (the framework's login name) that created a volume, if that is known."""
     return volume.disk.persistence.principal if volume.disk and volume.disk.persistence else None
 
 

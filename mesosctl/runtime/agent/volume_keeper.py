@@ -43,10 +43,10 @@ _SWEEP_SECONDS = 5.0
 
 
 class VolumeKeeper:
-    """Manages the directories of an agent's volumes, and its trash.
+    """Manages the directories of an agent's volumes, and the agent's trash.
 
-    The methods raise OSError, unless their docstring says otherwise. They accept resources of any kind, and ignore all
-    but persistent volumes.
+    The methods raise OSError, unless their docstring says otherwise. They accept resources of any kind, and ignore the
+    resources that are not persistent volumes.
     """
 
     def __init__(self, work_dir: str, retention: float, now: Callable[[], float]) -> None:
@@ -68,10 +68,10 @@ class VolumeKeeper:
         self.finish_changes(volumes, volumes)
 
     def record_destroyed(self, before: Iterable[Resource], after: Iterable[Resource]) -> None:
-        """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
+        """Record which volumes are about to be destroyed. Call this before they are removed from the checkpoint."""
         old_volumes, new_volumes = self._index_volumes(before), self._index_volumes(after)
-        # If the last checkpoint could not be written, the trash has entries for volumes that were never destroyed.
-        # Remove those entries.
+        # During an earlier change, step 1 may have succeeded and step 3 failed. The trash then has entries for volumes
+        # that were never destroyed. Remove those entries.
         self.trash.repair_records(old_volumes.values())
         for identity, volume in old_volumes.items():
             if identity not in new_volumes and os.path.isdir(volume_path(self.work_dir, volume)):
@@ -101,13 +101,13 @@ class VolumeKeeper:
             raise ValueError(f"{path} holds the entry {entry.id} of the trash; restore or purge it")
 
         path.parent.mkdir(parents=True, exist_ok=True)
-        # If an entry of the trash is claimed for a new volume, `finish_changes` will rename the entry's directory to
-        # `path`. So `path` must not be created here.
+        # If a new volume matches the claim of an entry, `finish_changes` will rename the entry's directory to `path`.
+        # In that case `path` must not be created here.
         if not (is_new and self.trash.find_claimed_entry(volume)):
             path.mkdir(exist_ok=True)
 
     def finish_changes(self, before: Iterable[Resource], after: Iterable[Resource]) -> None:
-        """Move the destroyed volumes to the trash, and give new volumes the data that is claimed for them.
+        """Move the destroyed volumes to the trash, and restore claimed entries into the matching new volumes.
 
         Failures are only logged, so that one volume does not hold up the others.
         """
@@ -119,7 +119,8 @@ class VolumeKeeper:
                 entry.is_stuck = True
                 log.error("The destroyed volume %s stays where it is until it expires: %s", entry.origin, error)
 
-        # A failure is harmless here, because abandoned imports expire anyway.
+        # Drop the unfinished imports of data into volumes that no longer exist. A failure is harmless here, because
+        # such imports expire anyway.
         with suppress(OSError):
             self.trash.abandon_imports(volumes.values())
 
@@ -155,7 +156,7 @@ class VolumeKeeper:
             await asyncio.sleep(_SWEEP_SECONDS)
 
     async def sweep(self) -> None:
-        """Delete the entries of the trash that have expired. If one cannot be deleted, the next sweep tries again."""
+        """Delete the expired entries of the trash. If an entry cannot be deleted, the next sweep tries again."""
         for entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
             # Check again, because the entry may have been restored while this loop waited for the previous deletion.
             if entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
@@ -188,8 +189,8 @@ class VolumeKeeper:
     def _list_entries_on_shared_disks(self) -> list[Entry]:
         """Return the deletable entries on disks that other volumes or tasks write to as well.
 
-        An entry on a MOUNT disk (`record.inside`) is left out. Such a disk belongs to one volume as a whole, so
-        deleting the entry would free space for nobody.
+        An entry on a MOUNT disk (`record.inside`) is left out. A MOUNT disk belongs to a single volume, so nobody else
+        would benefit from the freed space.
         """
         entries = self.trash.list_entries(EntryState.PURGING) + self.trash.list_disposable()
         return [entry for entry in entries if not entry.record.inside]
@@ -208,7 +209,7 @@ class VolumeKeeper:
         try:
             await asyncio.to_thread(self.trash.erase, entry)
         finally:
-            # This is recorded last, because a full disk has room for the record only now.
+            # Record the deletion last, because a full disk has no room for the record until the data is gone.
             if was_restorable:
                 self.evictions.record_eviction(entry)
 
@@ -225,9 +226,7 @@ class VolumeKeeper:
         }
 
     def _record_creation_times(self, new: Iterable[tuple[Path, str]], existing: Iterable[tuple[Path, str]]) -> None:
-        """Store the current time for the `new` volumes, and forget the times of all volumes that are not in
-        `existing`.
-        """
+        """Store the current time for the `new` volumes. Forget the times of volumes that are not in `existing`."""
         times = self.created | {str(path): self._now() for path, _ in new}
         self.created = {str(path): times[str(path)] for path, _ in existing if str(path) in times}
         with suppress(OSError):
@@ -246,7 +245,7 @@ def _get_garbage_kind(entry: Entry) -> Kind:
 def _get_parent_folder(entry: Entry) -> Path:
     """Return the folder that holds an entry's data. The garbage collector watches this folder's file system.
 
-    The root of the disk cannot be used for that, because the folder `volumes` may be a separate file system. If the
-    entry is stuck, its data could not be moved and is still in the volume's directory (`origin`).
+    Watching the root of the disk would not be enough, because the folder `volumes` may be a separate file system. If
+    the entry is stuck, its data could not be moved to the trash, and is still in the volume's directory (`origin`).
     """
     return (entry.origin if entry.is_stuck else entry.path).parent

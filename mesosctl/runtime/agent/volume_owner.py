@@ -22,8 +22,9 @@ log = logging.getLogger(__name__)
 _RAN_AS_ROOT = "trusted.mesosctl.ran-as-root"
 """An extended attribute that marks a volume whose last task ran as root. Tasks cannot set this attribute.
 
-Normally the owner of the volume's directory shows who used the volume last. But a task that runs as root leaves root's
-files behind while the directory keeps its old owner. Without the mark, those files would not be given to the next user.
+Normally the owner of the volume's directory shows who used the volume last. But a task that runs as root creates files
+that belong to root, while the directory keeps its old owner. If that old owner then used the volume again, only this
+mark would show that the files need a new owner.
 """
 
 
@@ -44,11 +45,10 @@ def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[I
 
 
 def give_volume(volume: Path, users: Sequence[Ids]) -> None:
-    """Make one of a task's users the owner of a volume and of its files.
+    """Make one of a task's users the owner of a volume and of its files. Raises OSError.
 
     The new owner is the first user who is not root. Nothing changes if one of the unprivileged users already owns the
-    volume. If the task runs only as root, who can write anyway, the volume is merely marked with `_RAN_AS_ROOT`. Raises
-    OSError.
+    volume. If the task runs only as root, it can write anyway, so the volume is merely marked with `_RAN_AS_ROOT`.
     """
     unprivileged = [user for user in users if user.uid != ROOT.uid]
     if not unprivileged:
@@ -70,9 +70,10 @@ def _ran_as_root(volume: Path) -> bool:
 
 
 def _transfer_ownership(volume: Path, previous_uid: int, user: Ids) -> None:
-    """Give the files of a volume from `previous_uid` to `user`.
+    """Change the owner of a volume's files from `previous_uid` to `user`.
 
-    The volume's own directory is changed last, so that the next launch completes a transfer that was interrupted.
+    The volume's own directory is changed last. If the transfer is interrupted, the next launch therefore still sees the
+    old owner, and completes the transfer.
     """
     log.info("Giving the volume %s of uid %d to uid %d", volume, previous_uid, user.uid)
     # A volume that is a whole disk may contain the agent's trash, which is the data of destroyed volumes. The trash
@@ -86,11 +87,11 @@ def _transfer_ownership(volume: Path, previous_uid: int, user: Ids) -> None:
 
 
 def _transfer_entry(folder: int, name: str, previous_uid: int, user: Ids) -> None:
-    """Give one file to `user`, if the file belongs to the volume's previous user.
+    """Make `user` the owner of one file, if the file belongs to the volume's previous user.
 
-    Files of other owners are left alone, because they could be hard links to files of the host. The exception is a
-    previous user of root: all files are then given to `user`, because a program that ran as root may have given files
-    to its worker accounts.
+    Files of other owners are left alone, because they could be hard links to files of the host. But if the previous
+    user was root, every file gets the new owner. A program that ran as root may have created files under its worker
+    accounts.
     """
     descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
     try:

@@ -1,8 +1,8 @@
 """Finds the directories of persistent volumes, and makes them available to tasks.
 
 As in Apache Mesos (src/slave/paths.cpp), a volume is normally the directory `volumes/roles/ROLE/ID` below the agent's
-work directory. An agent can also have two kinds of additional disks. On a PATH disk, volumes have the same path below
-the root of that disk. A MOUNT disk is a file system that one volume occupies as a whole.
+work directory. An agent can also have two kinds of additional disks. On a PATH disk, a volume is
+`volumes/roles/ROLE/ID` below the root of that disk. A MOUNT disk is a file system that one volume occupies as a whole.
 
 A task that runs directly on the host gets a symbolic link to the volume in its sandbox. A Docker container gets a bind
 mount.
@@ -47,8 +47,8 @@ def volume_key(volume: Resource) -> tuple[str, str]:
 def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, str]]) -> tuple[Resource, ...]:
     """Return the agent's checkpointed resources, minus the volumes whose `volume_key` is in `keys`.
 
-    The checkpointed resources are those that the agent stores on disk: dynamic reservations and persistent volumes. The
-    reservation of a removed volume is kept.
+    The checkpointed resources are the dynamic reservations and persistent volumes, which the agent stores on disk. If a
+    volume is removed, the reservation of its disk space is kept.
     """
     remaining: list[Resource] = []
     for resource in resources:
@@ -71,7 +71,7 @@ def disk_root(work_dir: str, disk: Resource) -> Path:
     """Return the root of a MOUNT or PATH disk, or else the work directory."""
     source = disk.disk.source if disk.disk else None
     location = source and (source.mount if is_whole_disk(disk) else source.path)
-    # An absolute root replaces `work_dir`, and a relative one lies below it.
+    # An absolute root replaces `work_dir`. A relative root lies below `work_dir`.
     return Path(work_dir, location.root if location and location.root else "")
 
 

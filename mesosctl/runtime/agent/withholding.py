@@ -30,7 +30,9 @@ log = logging.getLogger(__name__)
 
 _WATCH_SECONDS = 2.0
 _CLOSING_SECONDS = 1.0
-"""How long to wait before a port counts as occupied. Docker's proxy may hold a previous task's port for a moment."""
+"""How long to wait before a port counts as occupied. Docker's proxy may still hold the port of a task that just
+ended.
+"""
 _LAST_PORT = 65535
 
 
@@ -94,9 +96,10 @@ class Withholding:
     async def run(self) -> None:
         """Regularly stop withholding the ports and disks that have become free. Never returns.
 
-        The loop has a second job, for a machine that has lost memory or CPUs. Its agent claims more resources than it
-        has, as long as tasks and reservations still hold the old amounts (see `capacity.py`). When they hold less, the
-        loop lowers the claim, and the agent registers again to tell the master.
+        The loop has a second job, which matters if the machine has lost memory or CPUs. The agent then reports
+        ("claims") more resources than it has, as long as tasks and reservations still hold the old amounts (see
+        `capacity.py`). Once tasks or reservations have released resources, the loop lowers the claim, and makes the
+        agent register again to tell the master.
         """
         while True:
             if self._agent.master and self._agent.release_claims():

@@ -4,8 +4,8 @@ A `Containerizer` starts and destroys the containers of an agent. The "mesos" co
 plain processes, and the "docker" containerizer (`docker.py`) runs them in Docker. An `Isolator` adds one kind of
 restriction to the plain processes, such as a memory limit.
 
-When a container exceeds a limit, the containerizer or isolator returns an `Ending`. That holds the reason and the
-message for the final status updates of the container's tasks.
+When a container exceeds a limit, the containerizer or isolator returns an `Ending`. An `Ending` holds the reason and
+the message for the final status updates of the container's tasks.
 """
 
 from __future__ import annotations
@@ -84,8 +84,8 @@ def make_used_resource(name: str, used_bytes: int) -> tuple[Resource, ...]:
 def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:
     """Return the container's limit for `cpus` or `mem`, or None if none of its tasks sets a limit.
 
-    The result is the sum of the tasks' limits. The executor, and each task without a limit, adds the amount that it
-    requested.
+    The result is a sum over the executor and its tasks. A task with a limit contributes that limit. The executor and
+    the other tasks contribute the amounts that they requested.
     """
     tasks = list(executor.tasks())
     if not any(name in task.info.limits for task in tasks):
@@ -117,7 +117,8 @@ class Containerizer(Protocol):
     def destroy(self, executor: ExecutorRecord) -> None:
         """Kill the container's processes.
 
-        Processes in the same session as the container's first process may be left out, because the caller kills them.
+        The caller kills the session of the container's first process, so this method may skip the processes in that
+        session.
         """
 
     async def clean_up(self, container_id: str) -> None:
@@ -145,7 +146,8 @@ class Containerizer(Protocol):
 class Isolator:
     """One kind of limit or separation for the containers of the mesos containerizer.
 
-    The methods of this base class do nothing, so an isolator overrides only the methods that it needs.
+    The methods of this base class do nothing, so an isolator overrides only the methods that it needs. The argument
+    `held` has the resources that the container holds.
     """
 
     def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
@@ -160,10 +162,10 @@ class Isolator:
         """Set the limits to these resources. Raises OSError."""
 
     def prepare_nested(self, name: str, held: AllocatedResources | None) -> None:
-        """Prepare a container that is nested in another. It gets limits of its own if `held` is given.
+        """Prepare a container that is nested in another container. Raises OSError.
 
-        `name` consists of the ids of the container's parents and its own id, for example `PARENT/nested-CHILD`. Raises
-        OSError.
+        The nested container gets limits of its own if `held` is given. `name` is built from the ids of its parents and
+        its own id, for example `PARENT/nested-CHILD`.
         """
 
     def list_cgroups(self, name: str) -> list[str]:
@@ -186,9 +188,7 @@ class Isolator:
         return {}
 
     def destroy(self, container_id: str) -> None:
-        """Kill all processes of the container, including those that have started a session of their own. Raises
-        OSError.
-        """
+        """Kill all processes of the container, even if they have started a session of their own. Raises OSError."""
 
     def clean_up(self, container_id: str) -> bool:
         """Undo `prepare`. Raises OSError.
@@ -207,8 +207,8 @@ class Isolator:
         """
 
     def find_orphans(self, container_ids: set[str]) -> set[str]:
-        """Return the ids of the containers that this isolator prepared before the agent restarted.
+        """Return the ids of leftover containers, which were prepared before the agent restarted and have no executor.
 
-        The containers in `container_ids` still have an executor, and are left out. Raises OSError.
+        `container_ids` are the containers that still have an executor. Raises OSError.
         """
         return set()

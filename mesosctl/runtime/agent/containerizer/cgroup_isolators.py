@@ -1,6 +1,8 @@
 """The isolators cgroups/cpu, cgroups/mem and cgroups/pids, which limit a container through its control groups.
 
 An isolator adds one kind of restriction to tasks that run as plain processes. `base.Isolator` describes the methods.
+Their argument `held` has the resources that a container holds.
+
 These isolators support both cgroup v1 and v2. A `ContainerGroups` object gives access to the containers' groups for one
 cgroup controller. The group of a nested container has a `name` of the form `CONTAINER/nested-ID`.
 
@@ -92,7 +94,8 @@ class ProcessTracker(CgroupIsolator):
     """Keeps all processes of a container in one cgroup, which they cannot leave by forking or by starting a session."""
 
     def prepare_nested(self, name: str, held: AllocatedResources | None) -> None:
-        # If an older release of the agent started the parent container, the parent has no group to nest this one in.
+        # If an older release of the agent started the parent container, the parent has no group. The nested container
+        # then gets no group either.
         if self._main.path(name).parent.is_dir():
             self._main.create(name)
 
@@ -113,9 +116,9 @@ class CpuIsolator(CgroupIsolator):
 
     def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         prepared = super().prepare(executor, held)
-        # In the slice, a built-in executor gets a higher CPU priority than its task (`runs_first`). The two share one
-        # CPU weight and quota, and the executor must send updates and run health checks even while the task uses all of
-        # it.
+        # In the slice, a built-in executor gets a higher CPU priority than its task (`runs_first`). The executor and
+        # the task share one CPU weight and quota. The executor must be able to send updates and run health checks even
+        # while the task is using all the available CPU time.
         is_built_in = executor.is_command or executor.info.type is ExecutorInfo.Type.DEFAULT
         return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
 
@@ -124,18 +127,20 @@ class CpuIsolator(CgroupIsolator):
         self._raise_limits_for_reconnect(executor.container_id)
 
     def hand_over(self) -> None:
+        """Prepare the containers for a restart of the agent. This is called when the agent exits."""
         for container_id in list(self._held):
             self._raise_limits_for_reconnect(container_id)
 
     def _raise_limits_for_reconnect(self, container_id: str) -> None:
         """Give a container in the slice extra CPU while its executor reconnects to a restarted agent.
 
-        The executor has only seconds to reconnect, and a busy task must not starve it meanwhile. In the slice,
-        `set_limits` normally subtracts the executor's share (`executor_cpus`) from the limits. Setting that field to 0
-        therefore raises the limits, until the next `update`.
+        The executor has only seconds to reconnect, and a busy task must not starve it meanwhile. In the slice, a
+        container normally gets only its task's CPUs, without the executor's small share. This method adds the
+        executor's share until the next `update`.
         """
         if self._main.is_in_slice(container_id):
             with suppress(OSError):
+                # `set_limits` subtracts `executor_cpus`. With the value 0, the executor's share stays in the limits.
                 self.update(container_id, replace(self._held[container_id], executor_cpus=0.0))
 
     def set_limits(self, container_id: str, held: AllocatedResources, *, first: bool) -> None:
@@ -143,6 +148,8 @@ class CpuIsolator(CgroupIsolator):
         if self._main.is_in_slice(container_id):
             held = _without_executor_cpus(held)
 
+        # The ceiling is the number of CPUs that the container may use at most. Without an explicit limit, there is a
+        # ceiling only with `enable_cfs`.
         default_ceiling = held.cpus if self._enable_cfs else math.inf
         ceiling = default_ceiling if held.cpus_limit is None else held.cpus_limit
         has_ceiling = 0 < ceiling < math.inf
@@ -196,7 +203,8 @@ def _without_executor_cpus(held: AllocatedResources) -> AllocatedResources:
 class MemoryIsolator(CgroupIsolator):
     """Limits the memory of containers.
 
-    If a container exceeds its limit, the kernel kills one of its processes. The agent notices that, and kills the rest.
+    If a container exceeds its limit, the kernel kills one of its processes. The agent notices that, and kills the
+    remaining processes.
     """
 
     def __init__(self, groups: ContainerGroups, *, limit_swap: bool = False) -> None:
@@ -313,7 +321,7 @@ class MemoryIsolator(CgroupIsolator):
 
 
 class PidsIsolator(CgroupIsolator):
-    """Counts a container's processes and threads, and limits their number to `most` if that is given.
+    """Counts a container's processes and threads, and limits their number to the maximum `most`, if that is given.
 
     The limit is the same for all containers, because Mesos has no resource for processes.
     """

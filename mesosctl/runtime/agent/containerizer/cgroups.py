@@ -32,7 +32,7 @@ NESTED = "nested-"
 _LEAF = "leaf"
 """The name of a subgroup that holds a container's own processes.
 
-In cgroup v2, a group cannot contain processes itself once its subgroups have limits.
+The subgroup is needed in cgroup v2, where a group cannot contain processes itself once its subgroups have limits.
 """
 
 
@@ -126,8 +126,8 @@ class ContainerGroups:
         self._use_slice = use_slice
 
         # With `use_slice`, `agent_group` holds no containers. Its only purpose is to keep the controller enabled in the
-        # slice, where systemd would disable it when the last Docker container ends. The kernel does not let systemd do
-        # that while a child group has the controller in its `subtree_control`.
+        # slice. Otherwise systemd would disable the controller when the last Docker container ends. The kernel prevents
+        # that as long as a child group has the controller in its `subtree_control`.
         agent_group = self._slice / self._agent_hash if use_slice else self._own_parent
         agent_group.mkdir(parents=True, exist_ok=True)
         if self.version == 2 and controller:
@@ -139,7 +139,9 @@ class ContainerGroups:
         return self._slice / f"{self._agent_hash}-{name}" if self.is_in_slice(name) else self._own_parent / name
 
     def is_in_slice(self, name: str) -> bool:
-        """Check whether a container's group is in the slice or, if it does not exist yet, would be created there."""
+        """Check whether a container's group is in the slice. For a new group, check whether it would be created
+        there.
+        """
         outermost = name.partition("/")[0]
         if self._use_slice:
             return not self._own_parent.joinpath(outermost).is_dir()
