@@ -225,10 +225,10 @@ class VolumeApi:
         # `inside` means that the old volume was a whole file system. Its data is then still inside the old volume's
         # directory (`origin`), so the new volume must have the same directory.
         if entry.record.inside:
-            is_on_its_disk = entry.origin == path
+            is_on_same_disk = entry.origin == path
         else:
-            is_on_its_disk = disk_root(self._keeper.work_dir, volume) == entry.disk and not path.is_mount()
-        if not is_on_its_disk:
+            is_on_same_disk = disk_root(self._keeper.work_dir, volume) == entry.disk and not path.is_mount()
+        if not is_on_same_disk:
             raise Refusal(409, f"Volume '{call.volume}' is not on the disk {entry.disk}")
 
         if executor_ids := self._find_executors_using(volume):

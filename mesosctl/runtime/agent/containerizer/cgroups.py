@@ -189,8 +189,8 @@ class ContainerGroups:
 
     def list_container_ids(self) -> set[str]:
         """Return the ids of all top-level containers of this agent that have a group."""
-        own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
-        return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent_hash}-*")}
+        outside_slice = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
+        return outside_slice | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent_hash}-*")}
 
     def write(self, container_id: str, name: str, value: str | int) -> None:
         """Write a value to a file of a container's group. Here `name` is the file's name, such as `cpu.max`."""
