@@ -1,7 +1,7 @@
 """Polls Marathon until some deployments have finished and their apps have reached the desired state.
 
-`watch_deployments` is the main function. It yields a `Snapshot` for each poll, so that the caller can show the
-progress. It raises `DeploymentError` if the `WaitGoal` is not reached. The `app` commands use it whenever they wait.
+`watch_deployments` is the main function, and the `app` commands use it whenever they wait. It yields a `Snapshot` for
+each poll, so that the caller can show the progress. It raises `DeploymentError` if the `WaitGoal` is not reached.
 
 An app is "ready" when all its instances are running and healthy. `app.diagnosis` is Marathon's explanation of the app's
 state. Only mesosctl's own Marathon sends a diagnosis.
@@ -27,7 +27,7 @@ from mesosctl.transport import TransportError
 POLL_SECONDS = 0.5
 """Seconds between two requests for the state."""
 UNREADY_GRACE_SECONDS = 10.0
-"""For how many seconds apps may stay unready after their deployment has finished. Then the wait fails.
+"""The wait fails if apps are still unready this many seconds after their deployment has finished.
 
 The delay gives Marathon time to restart an instance that has just failed.
 """
@@ -46,7 +46,10 @@ class Snapshot:
     actions: tuple[str, ...] = ()
     """The current actions, such as `ScaleApplication /web`."""
     begun: str = ""
-    """When the deployment began, as a timestamp, or "" if no deployment is followed. Earlier failures are ignored."""
+    """When the deployment began, as a timestamp, or "" if no deployment is followed.
+
+    Task failures from before this time are ignored.
+    """
     outage: str = ""
     """Why Marathon did not respond, or "" if it did. After an outage, the other fields have the last known state."""
 
@@ -57,8 +60,9 @@ class Snapshot:
     def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
 
-        If no deployment is followed, there is no starting time. A failure then counts only while the app keeps
-        crashing. Without a diagnosis that cannot be determined, so any failure counts.
+        If no deployment is followed, there is no starting time to compare with. A failure then counts only while the
+        app keeps crashing. Only a diagnosis tells whether an app keeps crashing, so without a diagnosis any failure
+        counts.
         """
         if not self.begun and app.diagnosis and not app.crash_loop:
             return None
@@ -99,7 +103,8 @@ def fetch_app_states(
     if not ids:
         return {}
 
-    # One request fetches all the apps, by the common prefix of their ids. Any id that is not among them may be a pod.
+    # One request fetches all the apps, by the common prefix of their ids. An id that this request does not find may
+    # belong to a pod.
     workloads = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*APP_STATE_PARTS, "readiness"))
     for id in set(ids) - {app.id for app in workloads}:
         with suppress(NotFound):
@@ -128,7 +133,9 @@ class WaitGoal:
     """A function that lists an app's closed ports. Wait until it returns nothing for every app."""
 
     def list_awaited_urls(self, app: AppState) -> list[AppUrl]:
-        """Return the app's URLs to wait for. They are unserved, or the load balancer has not picked them up yet."""
+        """Return the app's URLs to wait for: the unserved URLs, and those that the load balancer has not picked up
+        yet.
+        """
         return [*self.unserved(app), *app.required_urls(UrlState.PENDING)]
 
 
@@ -163,7 +170,8 @@ def watch_deployments(
             poller.check_not_replaced(snapshot)
         is_ready = has_ended and poller.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.without)
 
-        # The time for which the apps have been ready starts over whenever a task is replaced.
+        # Measure for how long the same set of tasks has been ready, so that a replaced task starts the time over. Also
+        # measure for how long the apps have been unready since the deployments ended.
         ready_seconds = ready_stopwatch.measure(snapshot.tasks if is_ready else None)
         unready_seconds = unready_stopwatch.measure(True if has_ended and not is_ready else None)
         is_late = clock() >= deadline
@@ -181,7 +189,10 @@ def watch_deployments(
 
 
 def _meets_rest_of_goal(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
-    """Return whether apps that are ready also have their URLs served and ports open, and are steady if required."""
+    """Return whether the apps, which are already ready, also meet the other conditions of `goal`.
+
+    Their URLs must be served and their ports open. If the goal requires it, the apps must also be steady.
+    """
     apps = snapshot.apps.values()
     if any(goal.list_awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
@@ -294,7 +305,7 @@ def _describe_shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal
 def _make_timeout_error(
     snapshot: Snapshot, ids: Collection[str], deployments: Sequence[Deployment], timeout: float, goal: WaitGoal
 ) -> DeploymentError:
-    """Return the error for a wait that has timed out. `deployments` are those that are still in progress."""
+    """Return the error for a wait that has timed out. `deployments` has the deployments that are still in progress."""
     what = f"timed out after {timeout:g} s: {_describe_shortfall(snapshot, ids, goal)}"
     if snapshot.outage:
         what = f"timed out after {timeout:g} s: Marathon is not responding ({snapshot.outage})"

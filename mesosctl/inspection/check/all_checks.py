@@ -1,8 +1,10 @@
-"""Runs the preflight checks on the facts that the hosts have reported, and returns their results.
+"""Runs the checks of `mesosctl check` on the facts that the hosts have reported, and returns the results.
 
-`run_all_checks` is for `mesosctl check`. `run_fault_checks` is the subset that `mesosctl doctor` needs. Each result is
-a `Problem`, with the severity OK if the check passed. The few checks that are too small for a module of their own are
-here too.
+`run_all_checks` runs every check. `run_fault_checks` runs only the checks that `mesosctl doctor` needs. Each result is
+a `Problem`, even if the check has passed. Its severity is then OK. A check of one host gets a `HostView`, which has
+that host's settings and facts.
+
+Most checks are in the other modules of this package. This module also has a few small checks itself.
 """
 
 from __future__ import annotations
@@ -77,9 +79,10 @@ def run_all_checks(
 def run_fault_checks(
     cluster: Cluster, facts: Mapping[str, Facts], failures: Mapping[str, HostFailure]
 ) -> list[Problem]:
-    """Return the results of only those checks that can explain a fault of a running cluster.
+    """Run only the checks that can explain a fault of a running cluster, and return their results.
 
-    These checks do not need the facts about the prerequisites of an installation, which take longer to gather.
+    These checks do not need the facts about the prerequisites of an installation, such as free disk space. The caller
+    can therefore save the time to gather those facts.
     """
     return list(_check_each_host(resolve_cluster(cluster, facts), facts, failures, _run_host_fault_checks))
 
@@ -102,7 +105,7 @@ def _check_each_host(
 def _check_authentication(cluster: Cluster) -> Problem:
     """Warn if any service accepts changes without a password.
 
-    This is not an error, because the cluster works. But the operator should know what anyone on the network could do.
+    This is only a warning, because the cluster works. But the operator should know what anyone on the network could do.
     """
     risks = []
     for action, ports in find_open_ports(cluster).items():
@@ -131,7 +134,8 @@ def _check_volume_trash(cluster: Cluster) -> Iterator[Problem]:
     if not cluster.can(Capability.TRASH) or not cluster.with_role(Role.AGENT):
         return
 
-    # The setting is text, so `0secs` is true here. That value passes because the operator has chosen it deliberately.
+    # The setting is a text, so even `0secs` passes this test. That is intended: an operator who writes `0secs` has
+    # deliberately chosen to keep no volumes.
     if cluster.volume_retention:
         message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
         yield Problem("volume-trash", (), message, severity=Severity.OK)

@@ -35,9 +35,10 @@ class ClockOffset(NamedTuple):
 
     @property
     def certain(self) -> float:
-        """The end of the range that is closest to zero, or 0 if the range includes zero.
+        """The smallest offset that fits the range: the end that is closest to zero, or 0 if the range includes zero.
 
-        Slow answers cannot explain this part of the offset. It is negative for a clock that is behind.
+        The clock is certainly off by at least this much, however slow the answers were. The value is negative for a
+        clock that is behind.
         """
         return max(self.least, 0.0) + min(self.most, 0.0)
 
@@ -64,7 +65,7 @@ def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 
 def judge_host(cluster: Cluster, name: str, facts_by_host: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
-    """Return whether the clock of the host `name` is close enough to the median, as an OK result or an error.
+    """Return an OK result if the clock of the host `name` is close enough to the median, and otherwise an error.
 
     `facts_by_host` has the facts of all hosts that answered, and `median_clock` is the median of their offsets.
     """

@@ -1,11 +1,11 @@
 """Checks, for `mesosctl check`, that a cluster uses the latest edition of the inventory's defaults.
 
-An *edition* is a numbered set of default settings. The inventory selects one with a line such as `defaults: 1`, and
-`cluster.defaults` is that number. An existing cluster keeps its edition when mesosctl is upgraded, and an old cluster
-may have no edition at all. The check lists the settings that the latest edition would add, and tells the operator how
-to switch.
+An *edition* is a numbered set of default settings. The inventory selects an edition with a line such as `defaults: 1`,
+and `cluster.defaults` is that number. An existing cluster keeps its edition when mesosctl is upgraded, and an old
+cluster may have no edition at all. The check lists the settings that the latest edition would add, and tells the
+operator how to switch.
 
-`cluster.origins` records which settings came from the edition, rather than from the inventory.
+`cluster.origins` records where the cluster's settings came from: from the edition, or from the inventory itself.
 """
 
 from __future__ import annotations
@@ -32,16 +32,17 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
     if not cluster.with_role(Role.AGENT):
         return
-    # `missing_defaults` has the keys that edition 1 would set. Leave out the key `secure`, because the check
-    # `authentication` already warns about a cluster without passwords.
+    # `missing_defaults` has the unset keys that edition 1 would set. Leave out the key `secure`, because another check,
+    # `authentication`, already warns about a cluster without passwords.
     missing = sorted(cluster.origins.missing_defaults - {"secure"})
     missing += [key for key in _list_added_keys(cluster, facts) if key not in missing]
     if not missing:
         yield _make_ok_result("the inventory has the settings for production")
         return
 
-    # Recommend `mesosctl secure` first. The edition makes Marathon register with the master under a principal (a login
-    # name). The master lets a running Marathon change its principal only during `mesosctl secure`.
+    # Recommend `mesosctl secure` before the edition. With the edition, Marathon registers with the master under a
+    # principal (a login name). The master normally refuses to let a registered Marathon change its principal, and only
+    # `mesosctl secure` can make that change.
     secure_first = "" if cluster.secure else "run mesosctl secure, then "
     ingress_hint = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
     yield Problem(
@@ -75,9 +76,7 @@ def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Proble
 
 
 def _list_added_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
-    """Return the inventory keys that the latest edition would set, and that the cluster's current edition leaves
-    unset.
-    """
+    """Return the inventory keys that only the latest edition sets, and the cluster's current edition does not."""
     # `origins.edition` is the set of keys that got their value from the edition.
     keys = apply_edition(cluster, LATEST).origins.edition - cluster.origins.edition
     # This default does not apply to a Marathon that the operator has installed.
@@ -101,9 +100,10 @@ def _explain_finalizing(facts: Mapping[str, Facts]) -> str:
 
 
 def check_ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Warn if `marathon.secrets` is set although the operator has installed their own Marathon, which ignores it.
+    """Warn if `marathon.secrets` is set, although the operator has installed a Marathon that ignores this setting.
 
-    The validation of the inventory cannot find this mistake, because only the hosts know which Marathon they run.
+    Only mesosctl's Marathon supports the setting. The validation of the inventory cannot find this mistake, because
+    only the hosts know which Marathon they run.
     """
     if cluster.marathon.secrets and _has_own_marathon(cluster, facts):
         message = f"marathon.secrets has no effect on your own Marathon in {cluster.marathon.home}"

@@ -1,4 +1,4 @@
-"""The check of `mesosctl check` for a host's own firewall (firewalld or ufw).
+"""Checks a host's own firewall (firewalld or ufw), for `mesosctl check`.
 
 The firewall must let the cluster's traffic in, and should not open the cluster's internal ports to everybody. The
 functions get a `HostView`, which has one host's settings and the facts that the host has reported. A firewall is
@@ -28,7 +28,8 @@ def check_firewall(view: HostView) -> Iterator[Problem]:
 
 
 def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
-    # `gap` is the firewall setting that opens the port. `port.path` is the port's key in the inventory.
+    # `open_setting` is the firewall setting that opens the port. `port.span` is the port's number or range, `port.what`
+    # is its purpose, and `port.path` is its key in the inventory.
     port, gap = exposure
     return view.warning(
         "firewall",
@@ -60,7 +61,8 @@ def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
         yield from (view.error("firewall", problem, fix) for problem, fix in problems)
     elif missing := rules.list_missing_rules(cluster, host, facts):
         message = f"{active_firewall}: bootstrap will open {rules.summarize_rules(missing)}"
-        # Missing rules are normal before the first bootstrap. On an installed host, they may already cut a service off.
+        # Missing rules are normal before the first bootstrap. On an installed host, a missing rule may already block a
+        # service.
         is_installed = bool(facts.enabled)  # mesosctl has enabled some service
         yield view.warning("firewall", message, "mesosctl bootstrap") if is_installed else view.ok("firewall", message)
     else:

@@ -1,10 +1,10 @@
-"""The checks of `mesosctl check` that concern one host by itself: its system, software, memory and disks.
+"""Checks the properties of a single host, for `mesosctl check`: its system, software, memory and disks.
 
 Each check gets a `HostView`, which has the host's settings and the facts that the host has reported. The check returns
-one result: OK, a warning or an error.
+one result: OK, a warning or an error. `bootstrap` is the command that installs the cluster.
 
-A cluster runs one of three distributions of Mesos: Apache Mesos, its fork Clusterd, or the "bundled" one. The bundled
-Mesos and Marathon come with mesosctl, and are written in Python.
+A cluster runs one of three distributions of Mesos: Apache Mesos, its fork Clusterd, or the "bundled" distribution. The
+bundled Mesos and Marathon come with mesosctl, and are written in Python.
 """
 
 from __future__ import annotations
@@ -119,7 +119,9 @@ def _check_hardening(view: HostView) -> Problem:
 
 
 def _check_python(view: HostView) -> Problem:
-    """Check that a host which runs the bundled programs has a suitable Python, or can get one."""
+    """Check that a host which runs the bundled programs has a suitable Python, or that such a Python can be
+    installed.
+    """
     python = choose_python(view.facts)
     if not runs_bundled(view.cluster, view.host, view.facts):
         return view.ok("python", f"{view.facts.python or 'none'}, not needed")
@@ -145,7 +147,7 @@ def _check_python(view: HostView) -> Problem:
 
 
 def _check_java(view: HostView) -> Problem:
-    """Check that a host which needs Java has a recent enough version, or will get one."""
+    """Check that a host which needs Java has a recent enough version, or that `bootstrap` will install Java."""
     version, package = view.facts.java, view.cluster.java.package
     if not java.is_needed(view.cluster, view.host, view.facts):
         return view.ok("java", "not needed")
@@ -167,10 +169,9 @@ def parse_java_release(version: str) -> int:
 
 
 def _check_docker(view: HostView) -> Problem:
-    """Check that an agent which runs Docker tasks has a Docker engine, or will get one from `bootstrap`.
+    """Check that an agent which runs Docker tasks has a Docker engine, or that `bootstrap` will install an engine.
 
-    Some Docker versions ignore a private registry's CA when they request a login token. This check warns about them
-    too.
+    This check also warns about Docker versions that ignore a private registry's CA when they request a login token.
     """
     runs_containers = "docker" in view.cluster.agent(view.host).containerizers
     if not view.host.has(Role.AGENT):
@@ -293,8 +294,9 @@ def check_cgroups(view: HostView) -> Problem:
 
 
 def _check_selinux(view: HostView) -> Problem:
-    """Warn if the host's SELinux mode differs from the inventory's, unless mesosctl leaves the mode alone on this
-    host.
+    """Warn if the host's SELinux mode differs from the mode in the inventory.
+
+    There is no warning on a host where mesosctl does not manage the mode.
     """
     current, declared = view.facts.selinux, view.cluster.selinux
     if selinux.is_left_alone(view.cluster, view.facts) or current == declared:

@@ -1,11 +1,12 @@
-"""The checks of `mesosctl check` for what connects a host to others: time, DNS names, ports and package sources.
+"""Checks how a host is connected to other hosts, for `mesosctl check`: time, DNS names, ports and package sources.
 
 Each check gets a `HostView`. `view.host` has one host's settings, and `view.facts` is what that host has reported about
 itself. `view.everyone` has the facts of all hosts that answered, by name. The check yields results that are OK,
 warnings or errors. No check uses the network, because the hosts have already tried the lookups and connections while
 their facts were gathered.
 
-A host counts as installed if mesosctl has enabled any service there. `facts.enabled` lists those services.
+`bootstrap` is the command that installs the cluster. A host counts as installed if mesosctl has enabled any service on
+it. `facts.enabled` lists those services.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     """Yield a warning if the host resolves other hosts' names to addresses that differ from the inventory's."""
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
-    # A name can resolve to several addresses. Only the first one matters, because programs use that address.
+    # A name can resolve to several addresses. Compare only the first address, because programs use that address.
     wrong_hosts = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
     if not wrong_hosts:
         return
@@ -82,8 +83,8 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     ]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     also_resolve_to_right_address = all(host.address in resolved[host.name] for host in wrong_hosts)
-    # `cluster.hosts_file` is true if mesosctl manages /etc/hosts. `has_line(host)` is true if mesosctl then writes a
-    # line for `host` into the file.
+    # `cluster.hosts_file` is true if mesosctl manages /etc/hosts. Even then, some names are left to DNS.
+    # `has_line(host)` is true if mesosctl writes the name of `host` into the file.
     if view.cluster.hosts_file and not also_resolve_to_right_address and any(map(has_line, wrong_hosts)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
     yield view.warning("names", _format_first_few(descriptions), fix)
@@ -92,7 +93,7 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
 def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
     """Yield a result for the cluster's host names that this host cannot resolve, now or after its next boot.
 
-    An unresolved name is fine if `bootstrap` has yet to add it to /etc/hosts. It is an error in three cases: mesosctl
+    An unresolved name is fine if `bootstrap` will add the name to /etc/hosts. It is an error in three cases: mesosctl
     does not manage /etc/hosts, the name must come from DNS, or the name has disappeared from /etc/hosts.
     """
     unresolved = [
@@ -123,18 +124,19 @@ def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
 
 
 def _has_known_address(view: HostView, name: str) -> bool:
-    """Whether the named host has an IP address or is already installed.
+    """Whether mesosctl knows the IP address of the host `name`, or has already installed that host.
 
-    Any other host already fails the check `address` or `ssh`, so its unresolved name need not be reported too.
+    A host for which this is false already fails the check `address` or `ssh`. Its unresolved name need not be reported
+    too.
     """
     host = view.cluster.host(name)
     return is_address(host.ip) or (name in view.everyone and bool(view.everyone[name].enabled))
 
 
 def _was_written_to_hosts_file(view: HostView, name: str) -> bool:
-    """Whether bootstrap has already written the name into this host's /etc/hosts.
+    """Whether bootstrap has already written the host name `name` into the /etc/hosts of `view.host`.
 
-    That is so if both hosts are installed, because bootstrap writes the file before it enables any service.
+    This is assumed if both hosts are installed, because bootstrap writes the file before it enables any service.
     """
     return bool(view.facts.enabled and name in view.everyone and view.everyone[name].enabled)
 
@@ -183,8 +185,9 @@ def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
 def _check_connections(view: HostView) -> Iterator[Problem]:
     """Check that the host could connect to the ports that it needs on other hosts.
 
-    A connection is reported as blocked if it got no answer, or if it was refused although a program listens on that
-    port. A blocked connection is not reported if `bootstrap` will open the port in the other host's firewall.
+    A connection counts as blocked if it got no answer. It also counts as blocked if it was refused, although a program
+    listens on that port. A blocked connection is not reported if `bootstrap` will open the port in the other host's
+    firewall.
     """
     port_probes = view.facts.port_probes
     open_count = 0
@@ -198,8 +201,8 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
             # That host did not answer mesosctl either, so a firewall is not the likely cause.
             continue
         if port.program == "sshd" and start_scripts.find_blocking_sshd_setting(view.cluster, view.everyone[other.name]):
-            # Only Mesos' scripts such as mesos-start-cluster.sh log in from one host to another. The other host's sshd
-            # would refuse their login anyway, so it does not matter whether the port is blocked.
+            # The hosts only need SSH to each other for Mesos' scripts, such as mesos-start-cluster.sh. The other host's
+            # sshd would refuse those scripts' login anyway, so it does not matter whether the port is blocked.
             continue
         if outcome in ("silent", "unreachable"):
             unanswered.append((other, port))

@@ -62,7 +62,7 @@ def _install_python(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
 
 def _enable_time_sync(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that start the host's time service, or install the usual one if it has none."""
+    """Return the resources that start the host's time service, after installing the OS's usual service if necessary."""
     unit, _, state = facts.time_service.partition(" ")
     if facts.init != "systemd" or state == "active":
         return []

@@ -1,9 +1,11 @@
-"""The part of `mesosctl check` that looks for weaknesses in a secured cluster (one with TLS and passwords).
+"""Looks for weaknesses in a secured cluster (a cluster with TLS and passwords), for `mesosctl check`.
 
-The checks ask what a hostile app, agent or framework could do. They look for three kinds of weakness, or *gap*. Keys in
-the inventory's `hardening` section may be off. A host may run tasks next to a server, which means ZooKeeper, a master
-or Marathon. And an agent's host may have credentials that it does not need. Each gap is reported as a warning with a
-fix.
+The checks ask what a hostile app, agent or framework could do. Each weakness, or *gap*, is reported as a warning with a
+fix. There are three checks:
+
+- Are any keys in the inventory's `hardening` section turned off?
+- Does a host run tasks next to a server, which means ZooKeeper, a master or Marathon?
+- Does an agent's host have credentials that it does not need?
 
 `cluster.can(...)` tells whether the installed distribution of Mesos has a feature. A "group" is a group of Marathon
 apps.
@@ -28,20 +30,21 @@ _LIST_WIDTH = 60
 _FILE_OWNERS_NOTE = (
     "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
 )
-"""Added to any advice that changes the Unix account of tasks, because existing files still belong to the old
+"""A note for any advice that changes the Unix account of tasks. Existing files would still belong to the old
 account.
 """
 
-# Each of these makes a warning of one check, from a message and a fix.
+# One function for each of the three checks. Each function takes a message and a fix, and returns a warning.
 _hardening_gap = partial(Problem, "hardening-keys", (), severity=Severity.WARNING)
 _mixed_roles = partial(Problem, "mixed-roles", (), severity=Severity.WARNING)
 _exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNING)
 
 
 def check_security(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield the warnings of each of the three checks, or one OK finding for a check without warnings.
+    """Yield the warnings of the three checks, and an OK result for each check that has no warnings.
 
-    Nothing is yielded for a cluster that is not secured, because there everybody can become root on the agents anyway.
+    Nothing is yielded for a cluster that is not secured. In such a cluster, everybody can become root on the agents
+    anyway.
     """
     if not cluster.secure:
         return
@@ -72,9 +75,7 @@ def _advise_opt_in_with_task_user(hardening: Hardening, key: str) -> str:
 
 
 def _check_task_separation(hardening: Hardening) -> Iterator[Problem]:
-    """Yield a gap for each key that is off, among those that isolate tasks from the host and from other groups'
-    apps.
-    """
+    """Yield a gap for each isolation key that is off. These keys isolate tasks from the host and from other groups."""
     if not hardening.no_new_privileges:
         message = "tasks can use setuid programs, and outlive their app through cron"
         yield _hardening_gap(message, _advise_opt_in_with_task_user(hardening, "no_new_privileges"))
@@ -101,10 +102,14 @@ def _check_hardening_keys(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_administrators(cluster: Cluster) -> Iterator[Problem]:
-    """Yield a gap if the inventory declares Mesos credentials, but does not say which belong to administrators."""
+    """Yield a gap if the inventory declares Mesos credentials, but does not say which of them are for administrators.
+
+    All of these credentials then have administrator rights.
+    """
     authentication = cluster.mesos.authentication
     if cluster.hardening.admin_credentials is None and authentication:
-        # Leave OPERATOR out of the list. It is mesosctl's own credential, and has to remain an administrator's.
+        # Leave OPERATOR out of the list. mesosctl itself uses that credential, so it must keep its administrator
+        # rights.
         admins = [
             name
             for name in authentication.credentials
@@ -130,7 +135,7 @@ def _check_zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_task_accounts(cluster: Cluster) -> Iterator[Problem]:
-    """Yield a gap if apps run as root by default, and one if all groups of apps share a Unix account."""
+    """Yield a gap if apps run as root by default, and another gap if all groups of apps share a Unix account."""
     hardening = cluster.hardening
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
         yield _hardening_gap(
@@ -143,7 +148,9 @@ def _check_task_accounts(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_node_key(cluster: Cluster) -> Iterator[Problem]:
-    """Yield a gap if the masters' SSH key for logging in to the other hosts allows more than is needed."""
+    """Yield a gap if the "nodes' key" allows more than is needed. The masters use that SSH key to log in to other
+    hosts.
+    """
     if not cluster.hardening.restrict_node_key:
         yield _hardening_gap(
             "the nodes' SSH key on the masters opens a root shell on every host", _advise_opt_in("restrict_node_key")
@@ -165,10 +172,10 @@ def _check_mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield warnings if an agent's host has, or once had, more credentials than its own.
+    """Yield warnings if an agent's host has, or once had, credentials that are not only its own.
 
-    The first possible warning is about one credential that all agents share, instead of each having its own. The second
-    is about hosts that used to be servers, and may therefore know passwords that are still valid.
+    There are two such cases. All agents may share one credential, instead of each agent having its own. Or a host may
+    have been a server in the past, and may therefore know passwords that are still valid.
     """
     # `cluster.vault` has the cluster's certificates and passwords.
     if not cluster.vault or not cluster.with_role(Role.AGENT):

@@ -1,7 +1,7 @@
-"""The part of `mesosctl check` that reports which connections to ZooKeeper are encrypted.
+"""Reports which connections to ZooKeeper are encrypted, for `mesosctl check`.
 
-It applies only to a secured cluster (one with TLS and passwords). If some connections are not encrypted, the finding
-says why, and what to do about it.
+The check applies only to a secured cluster, which is a cluster with TLS and passwords. If some connections are not
+encrypted, the result says why, and what to do about it. `facts` has what each host has reported, by host name.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ UNENCRYPTED_NOTE = (
 
 
 def check_zookeeper_tls(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield one finding for the whole cluster, provided that it is secured and a ZooKeeper host has answered."""
+    """Yield one result for the whole cluster, if the cluster is secured and a ZooKeeper host has answered."""
     if cluster.secure and any(host.name in facts for host in cluster.with_role(Role.ZOOKEEPER)):
         message, fix = _assess_encryption(cluster, facts)
         severity = Severity.WARNING if fix else Severity.OK
@@ -28,7 +28,7 @@ def check_zookeeper_tls(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
 
 
 def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
-    """Return the finding's message and its fix.
+    """Return the result's message and its fix.
 
     The message describes the first obstacle to TLS that is found. If there is no obstacle, the fix is "".
     """
@@ -51,7 +51,8 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
     }
     without_tls: list[str] = []
     for name, server in servers.items():
-        has_zookeeper = server.ours or server.serves  # mesosctl has configured a server, or one is running
+        # `ours` means that mesosctl has configured a server on the host, and `serves` that a server is running.
+        has_zookeeper = server.ours or server.serves
         # Servers switch to TLS in several phases. They accept plain connections from their peers until the last phase,
         # REQUIRED.
         if has_zookeeper and tls.read_configured_phase(server) < TlsPhase.REQUIRED:
