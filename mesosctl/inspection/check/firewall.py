@@ -30,11 +30,11 @@ def check_firewall(view: HostView) -> Iterator[Problem]:
 def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
     # `open_setting` is the firewall setting that opens the port. `port.span` is the port's number or range, `port.what`
     # is its purpose, and `port.path` is its key in the inventory.
-    port, gap = exposure
+    port, open_setting = exposure
     return view.warning(
         "firewall",
-        f"{gap.description} admits everybody to port {port.span} ({port.what}), which is for the cluster only",
-        f"unless you want that, {gap.remedy}, or change {'.'.join(map(str, port.path))}",
+        f"{open_setting.description} admits everybody to port {port.span} ({port.what}), which is for the cluster only",
+        f"unless you want that, {open_setting.remedy}, or change {'.'.join(map(str, port.path))}",
     )
 
 
