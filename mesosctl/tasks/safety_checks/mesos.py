@@ -1,16 +1,18 @@
-"""Safety checks that refuse changes which would lose or corrupt the registry of the Mesos masters.
+"""Refuses changes that would lose or corrupt the registry of the Mesos masters.
 
 The registry holds quotas, weights, maintenance schedules, and which agents were drained or are gone. Tasks survive the
 loss of the registry, because agents register again with a master whose registry is empty.
 
 A master has one of two implementations, called its *runtime*. The `bundled` runtime is mesosctl's own. It keeps the
-registry in ZooKeeper, or in a file in work_dir if there is no ZooKeeper, so the number of masters may change freely.
-The `apache` runtime keeps the registry in a replicated log in the work_dir of every master. With such a log, one run
-may change either the masters or the quorum, and the quorum only by one (Mesos' "Operational Guide", "Changing the
-master quorum").
+registry in ZooKeeper, or in a file in work_dir if there is no ZooKeeper. So the number of bundled masters may change
+freely.
+
+The `apache` runtime keeps the registry in a replicated log in the work_dir of every master. With such a log, a single
+run of mesosctl may change the set of masters or the quorum, but not both. The quorum may change only by 1 per run (see
+"Changing the master quorum" in Mesos' "Operational Guide").
 
 Each check yields *refusals*, problems that stop the command. `facts` is what each reachable host has reported, by host
-name. A host's `mesos.data` has the paths of the registries that exist there.
+name. A host's `mesos.data` has the paths of the registries that exist on that host.
 """
 
 from __future__ import annotations
@@ -60,6 +62,7 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 
     Masters with the same old and new location share one refusal.
     """
+    # Host names by (old location, new location, runtime).
     hosts_by_move: dict[tuple[str, str, str], list[str]] = {}
     for host in cluster.with_role(Role.MASTER):
         host_facts = facts.get(host.name)
@@ -118,8 +121,9 @@ def _locate_registry(runtime_kind: str, flags: Mapping[str, str], zk_path: str) 
 
 
 def _needs_no_move(old: str, new: str, facts: Facts) -> bool:
-    """Whether a registry on disk needs no move: none exists at `old`, or the operator has already copied it to
-    `new`.
+    """Return whether a registry on disk needs no move.
+
+    No move is needed if no registry exists at `old`, or if the operator has already copied the registry to `new`.
     """
     return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
@@ -135,6 +139,7 @@ def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
     """
     inventory_addresses = {name for host in cluster.hosts for name in host.aliases}
     masters_with_log = [host_facts for host_facts in facts.values() if _get_log_quorum(host_facts) is not None]
+    # A master's `mesos.masters` lists the addresses of all masters that it was configured with.
     dropped = sorted(
         {address for host_facts in masters_with_log for address in host_facts.mesos.masters} - inventory_addresses
     )
@@ -152,7 +157,7 @@ def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 
 
 def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a run in which new masters could create a second replicated log.
+    """Refuse a run if new masters could create a second replicated log.
 
     That can happen if the reachable masters have no log and form a quorum by themselves, while an unreachable master
     may have the real log. Bundled masters have no such log, and are not affected.
@@ -236,7 +241,7 @@ def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: in
 def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
     """Return the refusal for shrinking to a single master.
 
-    `stays` has that master's name, and `goes` has the names of the masters that would be removed.
+    `kept` has that master's name, and `removed` has the names of the other masters.
     """
     return Problem(
         "mesos-quorum-to-one",
@@ -257,14 +262,16 @@ def _explain_quorum_steps(old: int, new: int, before: list[str], after: list[str
     """
     and_so_on = ", and so on" if abs(new - old) > 1 else ""
     if new > old:
-        max_masters = 2 * (old + 1) - 1  # the most masters of which the next quorum is a majority
+        # The largest number of masters for the next quorum: a quorum of Q is a majority of up to 2Q - 1 masters.
+        max_masters = 2 * (old + 1) - 1
         joining = sorted(set(after) - set(before))[: max(1, max_masters - len(before))]
         return (
             f"first set mesos.quorum: {old + 1} with the masters {', '.join(before)}, bootstrap; then add "
             f"{', '.join(joining) or 'the new masters'}, bootstrap again{and_so_on}"
         )
 
-    max_masters = 2 * (old - 1) - 1  # the most masters of which the next, lower quorum is a majority
+    # The largest number of masters for the next, lower quorum.
+    max_masters = 2 * (old - 1) - 1
     leaving = sorted(set(before) - set(after))[: max(1, len(before) - max_masters)]
     return (
         f"first remove {', '.join(leaving) or 'masters'} with mesos.quorum: {old}, bootstrap; then set mesos.quorum: "

@@ -1,7 +1,7 @@
-"""Safety checks that the hosts of a cluster will be able to reach each other.
+"""Checks that the hosts of a cluster will be able to reach each other.
 
-A host's `entry` is the name or IP address by which the inventory lists the host for SSH. Its `address` is where the
-other hosts connect to it. The two may differ, for example as a public and a private address.
+A host's `entry` is the name or IP address that the inventory lists, and that mesosctl uses for SSH. Its `address` is
+what the other hosts connect to. The two may differ, for example as a public and a private address.
 
 The checks stop a command if the other hosts cannot reach a host at its `address`, or if Docker's bridge would hide
 addresses that a host needs. `mesosctl check` uses the same functions.
@@ -45,9 +45,9 @@ def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
     if is_loopback(host.address) or host.address in own_addresses or named_hosts.works_by_name(cluster, host, facts):
         return ""
 
-    # If `address` equals `entry`, mesosctl usually could not choose an address, and has fallen back on the entry. The
-    # exception is an entry that is an IP address while mesosctl logs in at a separate `ssh.address`. The operator has
-    # then deliberately given that IP address for the other hosts.
+    # The host does not have its `address`, so choose the message. If `address` equals `entry`, mesosctl usually could
+    # not choose an address, and has fallen back on the entry. But if SSH uses a separate `ssh.address`, an IP address
+    # as the entry is the operator's deliberate choice for the other hosts.
     is_entry_for_other_hosts = host.ssh.address and is_address(host.entry)
     if host.address == host.entry and not is_entry_for_other_hosts:
         return (
@@ -76,8 +76,8 @@ def check_addresses(
 
     All wrong addresses are reported in one problem, so that the suggested inventory lines can be pasted together.
 
-    `facts` is what the hosts of this run have reported. `servers` adds the facts of hosts outside the run that have
-    ZooKeeper, a master or Marathon. Those hosts are checked too, because their addresses would be written into the
+    `facts` is what the hosts of this run have reported. `servers` has the facts of the ZooKeeper, master and Marathon
+    hosts that are not part of this run. Those hosts are checked too, because their addresses would be written into the
     configuration of the run's hosts.
     """
     facts = {**(servers or {}), **facts}
@@ -128,7 +128,7 @@ def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 def binds_address(cluster: Cluster, host: Host) -> bool:
     """Whether the host runs ZooKeeper, a master or an agent that listens on `host.address`.
 
-    That is the default, but the inventory can tell these services to listen elsewhere.
+    These services listen on that address by default, but the inventory can tell them to listen elsewhere.
     """
     return bool(host.roles & {Role.ZOOKEEPER, Role.MASTER, Role.AGENT}) and not has_explicit_listen_addresses(
         cluster, host

@@ -1,4 +1,4 @@
-"""The safety check that mesosctl does not take over files, directories or ports that belong to other software.
+"""Keeps mesosctl from taking over files, directories or ports that belong to other software.
 
 Each host reports its *occupants*. An occupant is a systemd unit, configuration file, non-empty directory or listening
 process that is in the way of one of mesosctl's services. Things that mesosctl has recorded as its own are not
@@ -36,9 +36,9 @@ def find_refusals(facts: Mapping[str, Facts], other_refusals: Iterable[Problem])
 
     Identical refusals for several hosts are merged into one.
 
-    `other_refusals` come from more specific checks, such as ZooKeeper's, which have already run. If one of these
-    forbids a takeover and cannot be overridden, this function does not report the same conflict again. Its own message
-    would suggest `--accept`, which could not help.
+    `other_refusals` come from more specific checks, such as ZooKeeper's, which have already run. If such a refusal
+    cannot be overridden, this function does not report the same conflict again. A second refusal would suggest
+    `--accept`, which could not help.
     """
     # Pairs of (refusal id, host name).
     already_refused = {
@@ -59,8 +59,8 @@ def find_refusals(facts: Mapping[str, Facts], other_refusals: Iterable[Problem])
 def _find_conflicts_on_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
     """Yield the refusals for one host's occupants. The caller fills in the host's name.
 
-    A port that an unrelated program uses, and a directory with unrelated files, each get their own refusal. Everything
-    that a service could take over is collected in one refusal for that service.
+    A port that an unrelated program uses gets its own refusal, and so does a directory with unrelated files. The other
+    occupants could be taken over by a service of mesosctl. They are collected in one refusal for each service.
     """
     taken_over: dict[str, list[str]] = {}
     for occupant in occupants:
@@ -127,6 +127,6 @@ def _get_refusal_id(service: str) -> str:
 
 
 def _format_names(names: Sequence[str]) -> str:
-    """Return the first few file names for a message, with unprintable ones quoted."""
+    """Return the first few file names for a message. A name with unprintable characters is quoted."""
     printable = [quoted_if_unprintable(name) for name in names[:MAX_LISTED_NAMES]]
     return ", ".join(printable) + (" …" if len(names) > MAX_LISTED_NAMES else "")

@@ -1,4 +1,4 @@
-"""Safety checks that each host can get and run the software that the inventory declares for it.
+"""Checks that each host can get and run the software that the inventory declares for it.
 
 The checks cover ZooKeeper's package, preinstalled programs and Maven's settings. They also cover the Python and the
 kernel that mesosctl's own ("bundled") implementation of Mesos needs. They run before any host is changed, and yield
@@ -101,9 +101,9 @@ def _check_kernel_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 
 
 def _check_preinstalled_programs(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to take over a running, preinstalled program if its file is not where the inventory says.
+    """Refuse to take over a running, preinstalled program if its executable is not where the inventory says.
 
-    mesosctl would stop the running process, and then fail to start the program as its own service.
+    mesosctl would stop the running process, and the service that should replace the process would then fail to start.
     """
     if cluster.distribution != "preinstalled":
         return

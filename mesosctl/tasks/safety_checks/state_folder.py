@@ -1,12 +1,12 @@
-"""Safety checks that two clusters do not share their secrets by way of the same state folder.
+"""Keeps two clusters with the same name from sharing their secrets.
 
 The machine that runs mesosctl keeps each cluster's passwords and keys in a state folder, which is named after the
 cluster. A second cluster with the same name, for example from a copied inventory, would get the first cluster's
 secrets.
 
-A mesosctl command normally notices from the hosts' reports (`facts`) that the cluster is a different one, and gives it
-a separate folder before these checks run. The checks catch the remaining cases: the hosts were down, or an Ansible
-playbook is running, which never chooses a separate folder.
+A mesosctl command normally recognizes the second cluster from its hosts' reports (`facts`), and gives that cluster a
+separate folder before these checks run. The checks catch the two remaining cases. Either the hosts were down, or the
+caller is an Ansible playbook, and playbooks never choose a separate folder.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ SHARED_SECRETS = "shared-secrets"
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to use a state folder that belongs to a cluster with other servers.
+    """Refuse to use a state folder that belongs to a cluster with other servers (ZooKeeper and master hosts).
 
-    The exception is a lost cluster that is being rebuilt (`is_being_rebuilt`). All its hosts are new, and the operator
-    has run `mesosctl state import` for this inventory.
+    The exception is a lost cluster that is being rebuilt (`is_being_rebuilt`). All hosts of such a cluster are new, and
+    the operator has run `mesosctl state import` for this inventory.
     """
     other_servers = folder.find_foreign_servers(cluster, facts) if facts else set()
     if not other_servers:

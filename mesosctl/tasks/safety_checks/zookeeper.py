@@ -21,7 +21,7 @@ from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper.members import find_configured_ensembles
 
 SPARE_MB = 64
-"""The space that must remain free on the file system to which data is moved."""
+"""The space that must remain free on the target file system after data has been moved there."""
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -36,11 +36,11 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """Refuse a foreign ZooKeeper if it conflicts with the server that mesosctl would run, or if its data would be
-    moved.
+    """Refuse a foreign ZooKeeper if it conflicts with mesosctl's server, or if mesosctl would move its data.
 
-    A running foreign server is allowed if mesosctl's service can simply replace it. The general check for other
-    programs' files and ports (`ownership.py`) cannot judge this, because it does not know ZooKeeper's configuration.
+    A running foreign server is allowed if mesosctl's service can simply replace that server. The general check for
+    other programs' files and ports (`ownership.py`) cannot judge this, because it does not know ZooKeeper's
+    configuration.
     """
     server = facts.zookeeper
     for process in server.processes:
@@ -159,10 +159,10 @@ def _check_data_move(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pro
         if old == new or (source.identity and source.identity == target.identity):
             continue
 
-        # Data in the target belongs to another ZooKeeper, with two exceptions. First, an interrupted move may have put
-        # it there. `server.moved` maps the (target, kind) of each unfinished move to its source. Second, the server may
-        # already use the target for the other kind of data, as when logs move into the directory that has its
-        # snapshots.
+        # Data that is already in the target normally belongs to another ZooKeeper. There are two exceptions. First, an
+        # interrupted move may have put the data there. `server.moved` lists the unfinished moves, as a mapping from
+        # (target, kind) to source. Second, the server may already use the target for its other kind of data. For
+        # example, the log may move into the directory that has the server's snapshots.
         is_from_interrupted_move = (new, kind) in server.moved or server.moved.get((old, kind)) == new
         is_own_directory = new in (server.data_dir, server.log_dir)
         has_foreign_logs = target.logs and (kind == "log" or not is_own_directory)
@@ -194,9 +194,9 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
         if host.name in facts:
             yield from _check_myid(cluster, host, facts[host.name], configured_ensembles)
 
-    # A host's `myid` is unknown if the host is unreachable or has no such file. In that case, look up the host's
-    # address in the servers' zoo.cfg, and compare that id with the inventory. zoo.cfg may list the host by its
-    # `address` or by its `entry`, the name that the inventory uses for SSH.
+    # The check above needs a host's `myid`, which is unknown if the host is unreachable or has no such file. For such
+    # hosts, find the host's id in the other servers' zoo.cfg, and compare that id with the inventory. zoo.cfg may list
+    # the host by its `address` or by its `entry`, the name that the inventory uses for SSH.
     hosts_by_address = {
         bracket_ipv6(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)
     }
@@ -221,7 +221,7 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
 def _check_myid(
     cluster: Cluster, host: Host, facts: Facts, configured_ensembles: Sequence[Mapping[int, Peer]]
 ) -> Iterator[Problem]:
-    """Refuse a host whose file `myid` contradicts the inventory or zoo.cfg, and say which side to correct.
+    """Refuse a host whose file `myid` contradicts the inventory or zoo.cfg. The advice says which value to correct.
 
     `configured_ensembles` has each distinct list of servers in the hosts' zoo.cfg files.
     """
@@ -241,9 +241,10 @@ def _check_myid(
 
     if len(configured_ids) == 1 and int(myid) not in configured_ids:
         [configured_id] = configured_ids
-        # Advise correcting `myid` if the inventory agrees with zoo.cfg, or if the inventory has merely taken over the
-        # wrong id. The latter happens in an inventory that lists its hosts by role (`has_role_lists`), which declares
-        # no ids. Each host then gets the id from its `myid`, unless another server has that id.
+        # `myid` contradicts zoo.cfg. Advise correcting `myid` in two cases. In the first, the inventory agrees with
+        # zoo.cfg. In the second, the inventory's id is merely a copy of the wrong `myid`. That happens if the inventory
+        # lists its hosts by role (`has_role_lists`), and so declares no ids. mesosctl then takes each host's id from
+        # its `myid`, unless another server has that id.
         is_id_taken_from_myid = cluster.origins.has_role_lists and not any(
             int(myid) in ensemble for ensemble in configured_ensembles
         )
@@ -272,7 +273,10 @@ def _check_myid(
 
 
 def _get_myid(cluster: Cluster, facts: Facts | None) -> str:
-    """Return the content of `myid` in a host's current data directory, or else in the declared one; "" if unknown."""
+    """Return the content of a host's file `myid`, or "" if it is unknown.
+
+    The file is looked up in the server's current data directory, or in the inventory's if the server has none yet.
+    """
     if facts is None:
         return ""
     server = facts.zookeeper

@@ -1,15 +1,15 @@
-"""Safety checks for changes of the ZooKeeper ensemble's members, which could lose committed data or the quorum.
+"""Refuses changes of the ZooKeeper ensemble's members that could lose committed data or the quorum.
 
-The main danger is that servers without the latest data form a majority and elect a leader, which then erases that data
-on the others.
+The main danger is that servers without the latest data form a majority and elect a leader. That leader then erases the
+latest data on the other servers.
 
 The checks run before any host is changed, and yield *refusals*, problems that stop the command. `facts` is what each
 reachable host has reported, by host name. Where information is missing, the checks assume the worst: a server that does
 not answer counts as not serving.
 
-A *configured* ensemble is the list of servers in a zoo.cfg. If a run was interrupted after it rewrote that file, the
-server's restart is `pending`, and the server still runs with its *previous* ensemble. A server has `commits` if clients
-have written data to it.
+A *configured* ensemble is the list of servers in a zoo.cfg. A run may have been interrupted after it rewrote that file.
+The server's restart is then `pending`, and the server still runs with its *previous* ensemble. A server has `commits`
+if clients have written data to it.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     """Refuse a change of members if it could let a server without the latest commits become the leader.
 
     Each previous or configured ensemble is compared with the ensemble in the inventory. Every majority of the old
-    ensemble must overlap every majority of the new one.
+    ensemble must overlap every majority of the new ensemble (`majorities_meet`).
 
     Members that have lost their data may rejoin under two conditions: they are a minority, and all other reachable
     members are in the quorum.
@@ -90,7 +90,8 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], emptied: Sequence[str]) -> Problem:
     """Return the refusal for servers that have lost their data. They may join only an ensemble that has a leader."""
-    # A special case has its own advice: no server is serving, and too few have kept their data to form a quorum.
+    # `find_minority` detects a special case, which has its own advice: no server is serving, and too few servers have
+    # kept their data to form a quorum.
     if survivors := minority.find_minority(cluster, facts):
         return survivors.to_problem(cluster)
 
@@ -108,8 +109,9 @@ def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], emptie
 def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to remove a server while an earlier, interrupted change of members has not reached all servers.
 
-    The interrupted change may have removed servers too. zoo.cfg no longer lists them, but they may have the last
-    commits. The removal is safe if one of the staying servers leads, because a leader always has all commits.
+    The interrupted change may have removed servers too. zoo.cfg no longer lists those servers, but they may be the only
+    servers with the last commits. The new removal is safe if one of the staying servers leads, because a leader always
+    has all commits.
     """
     staying = cluster.with_role(Role.ZOOKEEPER)
     new = {host.zookeeper_id or 0 for host in staying}
@@ -132,11 +134,11 @@ def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> I
 
 
 def _check_empty_ensemble(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield the refusals for a run in which no reachable server has commits.
+    """Yield the refusals for a run if no reachable server has commits.
 
-    Empty servers are normal for a first bootstrap, even an interrupted one. The run is refused if the servers had data
-    before. It is also refused if the empty servers form a majority while another server, which may have data, is
-    unreachable.
+    Empty servers are normal in a first bootstrap, even after an interruption. The run is refused in two cases. Either
+    the servers had data before, or the empty servers form a majority while another server is unreachable and may have
+    data.
     """
     members = cluster.with_role(Role.ZOOKEEPER)
     for directory, names in find_emptied_servers(cluster, facts).items():
@@ -201,7 +203,8 @@ def check_data_before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> lis
 
     if not any(get_server_data(cluster, facts[name]).commits for name in names):
         return list(_check_empty_ensemble(cluster, facts))
-    # The result is None unless no server is serving, and too few have kept their data to form a quorum.
+    # Refuse if the empty servers could form a quorum by themselves. `find_minority` returns a result only if no server
+    # is serving, and too few servers have kept their data to form a quorum.
     survivors = minority.find_minority(cluster, facts)
     return [survivors.to_problem(cluster)] if survivors and len(survivors.empty) >= survivors.quorum else []
 
@@ -242,8 +245,8 @@ def _is_standalone(server: ZooKeeperFacts) -> bool:
 def _check_joining_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to add a server to a running ensemble of ZooKeeper 3.4 unless the new server has the largest id.
 
-    A server of that version, which Ubuntu 22.04 ships, learns about new members only when it restarts. Until then it
-    accepts connections only from servers with a larger id than its own (see ZooKeeper's QuorumCnxManager).
+    Ubuntu 22.04 ships that version. A server of version 3.4 learns about new members only when it restarts. Until then,
+    it accepts a new member's connection only if that member has a larger id (see ZooKeeper's QuorumCnxManager).
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     previous_ensembles = list(find_previous_ensembles(cluster, facts))

@@ -1,10 +1,10 @@
-"""The safety check against merging ZooKeeper servers that may have had separate leaders (a split brain).
+"""Refuses to merge ZooKeeper servers that may have had separate leaders (a split brain).
 
 The server with the latest epoch wins an election, and the other servers then discard all data that the winner lacks. A
 server that has led a separate ensemble may have the latest epoch, although it lacks the cluster's last commits.
 
-Two versions of zoo.cfg do not always mean a split. An interrupted change of members also leaves two versions, but the
-majorities of those two ensembles always overlap, so they cannot have had different leaders.
+Two versions of zoo.cfg do not always mean a split. An interrupted change of members also leaves two versions. But the
+majorities of those two ensembles always overlap, so the ensembles cannot have had different leaders.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from mesosctl.tasks.zookeeper.members import get_server_data, majorities_meet
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a problem that stops the command for each member of the main ensemble that may have had another leader.
+    """Yield a refusal for each server that may have had another leader than the rest of its ensemble.
 
     The *main* ensemble is the most common set of server ids in the zoo.cfg files of the servers that have data. A
-    member whose own zoo.cfg lists other ids is safe only if every majority of those ids overlaps every majority of the
-    main ensemble (`majorities_meet`).
+    member of the main ensemble may list other ids in its own zoo.cfg. Such a member is safe only if every majority of
+    those ids overlaps every majority of the main ensemble (`majorities_meet`).
 
-    `facts` is what each reachable host has reported, by host name.
+    A refusal is a problem that stops the command. `facts` is what each reachable host has reported, by host name.
     """
     # The id and the facts of each server that has a readable zoo.cfg.
     servers = {
@@ -40,7 +40,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     with_data = {
         name: host_facts for name, (_, host_facts) in servers.items() if get_server_data(cluster, host_facts).commits
     }
-    # For each set of ids, how many servers have it in their zoo.cfg.
+    # For each set of ids, the number of servers whose zoo.cfg lists that set. A tie goes to the larger set.
     server_counts = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
     main_ensemble = set(
         max(server_counts, key=lambda ensemble: (server_counts[ensemble], len(ensemble)), default=frozenset())

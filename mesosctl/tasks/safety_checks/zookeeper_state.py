@@ -1,4 +1,4 @@
-"""Safety checks that the Mesos masters and Marathon keep access to their state in ZooKeeper.
+"""Checks that the Mesos masters and Marathon will keep access to their state in ZooKeeper.
 
 Access is lost if the inventory replaces all ZooKeeper servers at once. It is also lost if the masters and Marathon get
 a new login (`user:password`) that the ACLs on their data do not allow.
@@ -46,9 +46,9 @@ def _list_state_owners(facts: Mapping[str, Facts]) -> list[ServiceConfiguration]
 def _check_ensemble_replaced(
     cluster: Cluster, facts: Mapping[str, Facts], owners: list[ServiceConfiguration]
 ) -> Iterator[Problem]:
-    """Refuse an inventory that replaces all current ZooKeeper servers with empty ones.
+    """Refuse an inventory that replaces all current ZooKeeper servers with empty servers.
 
-    `owners` are the configurations of the masters and Marathons, which list the current servers.
+    `owners` are the configurations of the masters and Marathons. Those configurations list the current servers.
     """
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     current_servers = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
@@ -69,11 +69,11 @@ def _check_ensemble_replaced(
 
 
 def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a run that would change the login with which the masters or Marathon access ZooKeeper.
+    """Refuse a run that would change the ZooKeeper login of the masters or Marathon.
 
-    A host that was restored from an old snapshot may still have the login from before the passwords were rotated.
-    Changing its login is right, so such a host is ignored. The exception is when a majority of the ZooKeeper servers
-    was restored, because the ACLs in their data allow only the old login.
+    A host that was restored from an old snapshot may still have the login from before the passwords were rotated. Such
+    a host needs the new login, so it is normally ignored here. But it is not ignored if a majority of the ZooKeeper
+    servers was restored too. The ACLs in the restored data then allow only the old login.
     """
     restored_hosts = authority.find_hosts_behind(cluster, facts)
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
@@ -99,10 +99,10 @@ def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to install over the ZooKeeper data of an earlier installation if our logins may not change that data.
+    """Refuse to install over the ZooKeeper data of an earlier installation if the new logins may not change that data.
 
-    `mesosctl reset` keeps the data but removes the masters, so their configuration no longer shows the old login. Our
-    logins are compared with the ACLs in the kept data instead.
+    `mesosctl reset` keeps the data but removes the masters, so no configuration file shows the old login any more. The
+    new logins are compared with the ACLs in the kept data instead.
     """
     own_acl_ids = set(map(_compute_acl_id, zookeeper_logins(cluster)))
     acl_ids_by_host = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
@@ -126,7 +126,7 @@ def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) ->
 
 
 def _compute_acl_id(login: str) -> str:
-    """Return the id by which ZooKeeper's digest scheme stores `user:password` in an ACL."""
+    """Return the id that stands for `user:password` in an ACL of ZooKeeper's digest scheme."""
     digest = hashlib.sha1(login.encode(), usedforsecurity=False).digest()
     return f"{login.partition(':')[0]}:{base64.b64encode(digest).decode()}"
 
@@ -145,7 +145,7 @@ def _explain_login_fix(cluster: Cluster) -> str:
 
 
 def _find_own_peer_addresses(facts: Facts) -> list[str]:
-    """Return the address that a host's zoo.cfg lists for the host's own server id, as a list that may be empty.
+    """Return a list with the address that a host's zoo.cfg gives for the host itself, or [] if there is none.
 
     This address identifies the server even if the host has moved to a new address since zoo.cfg was written.
     """

@@ -46,7 +46,7 @@ def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
 
 
 def _check_missing_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a server that has a transaction log but no snapshot, because releases after 3.4 cannot start without one.
+    """Refuse a server that has a transaction log but no snapshot. Releases after 3.4 cannot start without a snapshot.
 
     Nothing is refused if the running release, or the release that the inventory would install, needs no snapshot. The
     inventory can also turn the requirement off with a ZooKeeper setting (`snapshots.SETTING`).
