@@ -238,7 +238,7 @@ def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: in
     )
 
 
-def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
+def _make_quorum_to_one_refusal(kept: list[str], removed: list[str]) -> Problem:
     """Return the refusal for shrinking to a single master.
 
     `kept` has that master's name, and `removed` has the names of the other masters.
@@ -246,10 +246,10 @@ def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
     return Problem(
         "mesos-quorum-to-one",
         (),
-        f"only the master {', '.join(stays)} would be left, and its replicated log may lack the last changes that the "
+        f"only the master {', '.join(kept)} would be left, and its replicated log may lack the last changes that the "
         "others have agreed on",
-        f"keep the master that leads (`mesosctl status` names it): its log is complete. If {', '.join(stays)} leads, "
-        f"accept this; the run stops {', '.join(goes) or 'the others'} before it lowers the quorum",
+        f"keep the master that leads (`mesosctl status` names it): its log is complete. If {', '.join(kept)} leads, "
+        f"accept this; the run stops {', '.join(removed) or 'the others'} before it lowers the quorum",
         may_be_accepted=True,
     )
 
