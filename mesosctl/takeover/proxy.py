@@ -1,11 +1,12 @@
 """Derives the inventory's `proxy` section from the configuration files of hosts that were set up by hand.
 
-This is part of `mesosctl init --from`. A `Survey` has the files of one host, and a `Draft` is the inventory that is
-being built.
+This is part of `mesosctl init --from`. The inventory is the YAML file that describes a cluster to mesosctl, and a
+`Draft` is the inventory that is being built. A `Survey` has the files of one host.
 
 `TOOLS` lists the programs that can use a proxy, such as git or wget. A tool's `Takeover` knows the tool's configuration
-files, and finds the proxy settings in them. A tool's `switch` is the name of the boolean key in `proxy.tools` that
-tells mesosctl whether to configure the tool.
+files, and finds the proxy settings in them. The inventory's section `proxy.tools` has a boolean key for each tool,
+which tells mesosctl whether to configure that tool. `tool.switch` is the name of this key, and also serves here as the
+tool's name.
 
 The inventory has one proxy for all tools and hosts, so the most common proxy is chosen. Any other proxy becomes a
 "remark", which is a note for the operator.
@@ -63,7 +64,7 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
 def _set_switches(tools_in_use: set[str], draft: Draft, *, sudo_keeps_proxy: bool) -> None:
     """Set `proxy.tools`, so that mesosctl configures only the tools that already use a proxy on some host.
 
-    A tool needs no entry if it uses a proxy and is switched on by default.
+    A key is left out if it should be true and is true by default.
     """
     is_in_use = {tool.switch: tool.switch in tools_in_use for tool in TOOLS if tool.takeover}
     is_in_use[sudo.TOOL.switch] = sudo_keeps_proxy
@@ -159,8 +160,8 @@ def _set_credentials(chosen: Mapping[str, str], by_host: Mapping[str, list[Found
 def _set_no_proxy(lists: list[str], draft: Draft) -> None:
     """Set `proxy.no_proxy` from the tools' comma-separated lists of hosts, domains and networks.
 
-    The cluster's own hosts are left out, because mesosctl always adds them. `NoProxy()` has the default entries, such
-    as localhost.
+    The cluster's own hosts are left out, because mesosctl always exempts them from the proxy. `NoProxy()` has the
+    default entries, such as localhost.
     """
     words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
     hosts: list[str] = list(NoProxy().hosts)

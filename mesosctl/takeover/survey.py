@@ -92,12 +92,17 @@ def collect_surveys(run: Run) -> dict[str, Survey]:
 
     `run` has the SSH connections. A host that fails is recorded in the run's report, and has no survey.
     """
+    # `ask` runs the script on every host, and returns what it prints.
     answers = ask(run, "survey", lambda host: make_survey_script())
     return {host: parse_survey(answer) for host, answer in answers.items()}
 
 
 def make_survey_script(root: str = "") -> str:
-    """Return the shell script that surveys a host. Tests pass a `root` folder that stands for /."""
+    """Return the shell script that surveys a host.
+
+    The placeholder `@PROXY_FILES@` in the script is replaced by the files in which the script looks for proxy settings.
+    Tests pass a folder as `root`, which the script then treats as the root of the file system.
+    """
     text = importlib.resources.files(__package__).joinpath("survey.sh").read_text()
     return f"root={shlex.quote(root)}\n{text.replace('@PROXY_FILES@', _list_proxy_files())}"
 
@@ -116,6 +121,7 @@ def parse_survey(answer: PrintedValues) -> Survey:
     # Each of these values is `PATH MYID OWNER`. Only the first zoo.cfg counts.
     configs = [text.rsplit(" ", 2) for text in answer.all("zookeeper")]
     agents: dict[str, str] = {}
+    # Each value under the key `slaves` is a master's list of its registered agents.
     for packed in answer.all("slaves"):
         for agent in unpack_agents(packed):
             # An agent's pid has the form `slave(1)@ADDRESS:PORT`.
@@ -143,7 +149,7 @@ def _decode_base64(text: str) -> str:
 
 def _parse_process(text: str) -> FoundProcess:
     """Parse the script's line for a process. `-` stands for an empty field, and the last two fields are base64."""
-    # The extra "" stands in for an empty environment, which leaves the line one field short.
+    # If the environment is empty, the line is one field short. The appended "" fills that gap.
     _pid, program, unit, user, executable, arguments, environment = [*text.split(" "), ""][:7]
     return FoundProcess(
         program=program,

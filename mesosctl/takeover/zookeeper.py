@@ -1,8 +1,9 @@
 """Translates the zoo.cfg and the command line of ZooKeeper servers that were set up by hand into inventory keys.
 
-This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and a `Draft` is the
-inventory that is being built. An inventory has one value of a setting for all servers, so the most common value is
-chosen. Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
+This is part of `mesosctl init --from`. The inventory is the YAML file that describes a cluster to mesosctl, and a
+`Draft` is the inventory that is being built. A `Survey` has the files and processes of one host. An inventory has one
+value of a setting for all servers, so the most common value is chosen. Whatever the inventory cannot express becomes a
+"remark", which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -36,6 +37,7 @@ def parse_zoo_cfg(survey: Survey) -> dict[str, str]:
         return {}
     properties = {}
     for line in survey.files.get(survey.zookeeper.path, "").splitlines():
+        # A key is followed by `=`, `:` or white space, and then by its value. Comments begin with `#` or `!`.
         match = re.match(r"\s*([^#!\s=:][^\s=:]*)\s*[=:\s]\s*(.*?)\s*$", line)
         if match:
             properties[match[1]] = re.sub(r"\\(.)", r"\1", match[2])

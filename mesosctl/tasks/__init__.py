@@ -60,7 +60,7 @@ class Stage:
     title: str
     components: tuple[str, ...]
     quorum_role: Role | None = None
-    """The role whose hosts form a quorum in this stage. Those hosts are restarted one at a time."""
+    """The role whose hosts form a quorum in this stage. Those hosts are restarted one at a time, to keep the quorum."""
     rolling_role: Role | None = None
     """A role whose hosts need no quorum, but are still restarted one at a time, with the leader last."""
     canary: bool = False
@@ -136,8 +136,8 @@ MODULES = {
 }
 """Maps a component's name to its module, relative to this package.
 
-A component that is missing here has a module of the same name. The components cannot simply be renamed after their
-modules, because Ansible playbooks refer to the components by name.
+A component that is missing here has a module of the same name. The names differ from the modules' paths because Ansible
+playbooks refer to the components by these names, so they must not change.
 """
 
 

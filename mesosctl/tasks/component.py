@@ -27,7 +27,7 @@ from mesosctl.tasks.status import Probe
 
 @frozen(kw_only=True)
 class Folders:
-    """Directories of a component on its hosts."""
+    """The folders that a service uses on a host."""
 
     data: tuple[str, ...] = ()
     """The folders with the component's data. `reset` deletes them only with the option `--data`."""
@@ -64,9 +64,14 @@ class Component:
     service: str
     """The name of its systemd unit or init script."""
     program: RuntimeProgram | None = None
-    """The program of mesosctl's own ("bundled") runtime that the service runs, or None if it runs other software."""
+    """The program that the service runs, if it is part of mesosctl's own implementation of Mesos, and otherwise
+    None.
+    """
     may_restart_unattended: bool = False
-    """Whether the service may restart on all hosts at once, as happens when unattended upgrades replace a library."""
+    """Whether the OS may restart the service by itself after an unattended upgrade of a library.
+
+    Such restarts can happen on all hosts at once.
+    """
     title: str
     stage: str
     """The name of the `bootstrap` stage that starts the service."""
@@ -92,9 +97,10 @@ class Component:
     refusals: Callable[[Cluster, Host, Facts], Iterable[Problem]] = lambda cluster, host, facts: ()
     """Returns the reasons why a host cannot provide what the component needs. This is called for every host."""
     removal_modules: tuple[str, ...]
-    """The modules that remove the service from a host that has lost the role, by their names in `tasks.STAGES`.
+    """The modules that remove the service from a host that no longer has `role`, named as in `tasks.STAGES`.
 
-    Ansible no longer applies the service's Ansible role to such a host, so it must run these modules separately.
+    This is for Ansible. It stops applying the service's Ansible role to such a host, so it must run these modules
+    separately.
     """
     describe_rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
     """Returns what users lose by rolling back to a release of mesosctl that lacks this component.
@@ -102,7 +108,9 @@ class Component:
     The text is empty if every release has the component.
     """
     leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _no_leftovers
-    """Returns the files that earlier settings may have left on a host. `reset` removes these files as well."""
+    """Returns the files that a host may still have from previous settings of the inventory. `reset` removes them
+    too.
+    """
     before_reset: Callable[[Facts], list[Resource]] = lambda facts: []
     """Returns the resources that `reset` undoes first, while all services still run."""
     after_reset: Callable[[], list[Resource]] = list

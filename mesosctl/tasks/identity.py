@@ -4,10 +4,10 @@ This file is the host's "record". It has the cluster's name and id, the host's o
 cluster's "servers" (the hosts that run ZooKeeper or a master). `safety_checks.identity` reads the record, and refuses a
 host that belongs to another cluster. `Facts` are what a host has reported about itself, including its current record.
 
-The file is written by a shell command, which deliberately keeps it out of the host's manifest of managed files.
-`mesosctl reset` deletes the state folder, where the file lies, only if the manifest lists no more files. An older
-release of mesosctl does not know this file. Without an entry in the manifest, its `reset` still deletes the file
-together with the folder.
+mesosctl normally lists each file that it writes in a manifest on the host. The record is written by a plain shell
+command instead, so that it stays out of the manifest. This matters if an older release of mesosctl, which does not know
+the record, uninstalls the cluster with `mesosctl reset`. `reset` deletes the folder `STATE_DIR`, and the record with
+it, only once the manifest is empty. An entry for the record would never be removed, and the folder would stay.
 """
 
 from __future__ import annotations
@@ -34,7 +34,8 @@ SERVER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER})
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a command that writes the host's record, or nothing if the facts show that the record is up to date.
 
-    The command has a check of its own, but running that check would cost an extra process on the host in every run.
+    A `Command` has two shell commands: `apply` runs on the host only if `check` fails. So an up-to-date record would be
+    left alone anyway. Returning nothing merely saves the extra process that `check` would cost in every run.
     """
     record = record_of(cluster, host, facts)
     if record == facts.identity.record:
@@ -62,7 +63,10 @@ def _format_lines(record: ClusterRecord) -> Iterator[str]:
 
 
 def make_reset_resource() -> Resource:
-    """Return a resource whose `revert` deletes the record. `mesosctl reset` reverts it, and nothing ever applies it."""
+    """Return a command that only serves to delete the record.
+
+    `mesosctl reset` runs the command's `revert` if `check` finds the file. `apply` is never run.
+    """
     return Command(name=RESOURCE_NAME, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
 
 
@@ -74,12 +78,12 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """
     # `host.entry` is the name or address under which the inventory lists the host.
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
-    # Only the servers' records list the ids that have been assigned to the ZooKeeper servers.
+    # Only a server's record lists the ZooKeeper ids (`myid`) that have been assigned so far.
     zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVER_ROLES else ZooKeeperIds()
 
-    # `cluster.record` is not this file. It is the description of the whole cluster that the servers store, and it has
-    # the cluster's id. That id is final only after a server has stored the description, which then has a `revision`.
-    # Until that happens, the host keeps its current id.
+    # Despite its name, `cluster.record` is not the host's record. It is a description of the whole cluster that is
+    # stored on the servers, and it includes the cluster's id. The id is final only once that description has been
+    # stored, which gives it a `revision`. Until then, the host keeps the id that it has now.
     own_id = facts.identity.record.id if facts.identity.record else ""
     cluster_id = cluster.record.id if cluster.record and cluster.record.revision else own_id
     return ClusterRecord(

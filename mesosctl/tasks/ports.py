@@ -178,7 +178,8 @@ def is_port(text: str) -> bool:
 def list_listening_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     """Yield the ports on which a host's services will listen.
 
-    These include the port of sshd, because Mesos' cluster start scripts on a master log in to the other hosts.
+    The port of sshd is included, because Mesos' scripts that start the whole cluster run on a master and log in to the
+    other hosts.
     """
     yield Port(host.sshd_port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):
@@ -203,7 +204,7 @@ def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
 
 
 def list_service_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
-    """Yield the ranges of service ports, which the ingress on this host forwards to apps."""
+    """Yield the ranges of "service ports": the ports on which this host's ingress accepts connections for apps."""
     if not host.has(Role.INGRESS):
         return
     for first, last in cluster.settings(Ingress).ranges:

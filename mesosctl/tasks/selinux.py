@@ -1,14 +1,15 @@
 """Sets a host's SELinux mode, both now and for the next boot, according to the inventory's key `selinux`.
 
 The module never reboots a host, and leaves hosts without SELinux alone. It implements the chapter "Selinux" of
-docs/install-guide.md.
+docs/install-guide.md. It returns "resources", each of which is one desired state on the host. A `Command` is a resource
+whose shell command `apply` runs if `check` fails, and whose `revert` undoes the change.
 
 There are three mechanisms. setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration
 file takes effect at the next boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see
 selinux(8)).
 
-If the inventory sets no mode, the default is `permissive`. That default only serves to stop SELinux from blocking the
-services, so it does not turn on a disabled SELinux.
+If the inventory sets no mode, the default is `permissive`. The only purpose of that default is to keep SELinux from
+blocking the services. So if SELinux is disabled on a host, the default leaves it disabled.
 
 Files that are written while SELinux is disabled have no label, and in enforcing mode programs may not read them. If
 such a host booted directly into enforcing mode, nobody could log in. So mesosctl makes the host boot into permissive
@@ -75,8 +76,9 @@ def is_left_alone(cluster: Cluster, facts: Facts) -> bool:
 def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the `SELINUX=` line of the configuration file as a resource, if `resources` does not include it.
 
-    `mesosctl reset` uninstalls a cluster by undoing its resources. An earlier run with other settings may have changed
-    this line, so `reset` must still undo it. Undoing restores the original value, which that run saved on the host.
+    `mesosctl reset` uninstalls a cluster by undoing its resources. With the current settings mesosctl may not manage
+    this line, although a run with earlier settings has changed it. `reset` must still restore the line's original
+    value, which that run saved on the host.
     """
     is_still_set = any(isinstance(item, SettingLine) for item in resources(cluster, host, facts))
     if is_still_set or not facts.selinux_config:
@@ -95,7 +97,8 @@ def _make_running_mode_command(mode: SelinuxMode) -> Command:
     apply = f"setenforce {enforce}"
 
     if mode is SelinuxMode.ENFORCING:
-        # Enforcing on files without labels would lock everybody out.
+        # Enforcing mode would lock everybody out if files have no label. So test the label of the configuration file as
+        # a sample, and fail with advice if that file is unlabeled.
         refuse = f"echo {sh(f'files have no label: {LABEL_ALL}, then reboot')}; false"
         apply = f"case $(stat -c %C {CONFIG}) in *:unlabeled_t*) {refuse} ;; *) {apply} ;; esac"
 
@@ -121,6 +124,7 @@ def _make_kernel_argument_command(*, wants_disabled: bool) -> Command:
     list_arguments = "grubby --info=ALL | grep '^args='"
     remove = "grubby --update-kernel=ALL --remove-args=selinux=0"
 
+    # The first check succeeds if no kernel lacks the argument, and the second if no kernel has it.
     if wants_disabled:
         return Command(
             name="kernel argument selinux=0",

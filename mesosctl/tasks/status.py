@@ -86,7 +86,7 @@ class Description:
     missing: tuple[str, ...] = ()
     """The hosts that should take part in the service but do not, or that did not respond."""
     trouble: str = ""
-    """What is wrong, reduced to the fact that matters most to users."""
+    """The single most important thing that is wrong, as text for users."""
 
     @classmethod
     def from_health(cls, healthy: bool, *details: str, missing: tuple[str, ...], trouble: str = "") -> Description:
@@ -156,8 +156,9 @@ class Probe:
     read: Callable[[PrintedValues], Standing]
     """Parses the output of the commands from `ask`."""
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
-    """Returns the component's health in the cluster. It returns None unless it is given the status of every host of the
-    component.
+    """Returns the component's health in the cluster.
+
+    It returns None if the given statuses do not cover all hosts of the component.
     """
     is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
     """Returns whether a bad `Health` is only a consequence of another component's bad health.
@@ -166,9 +167,9 @@ class Probe:
     components.
     """
     is_at_fault: Callable[[Any], bool] = lambda standing: True
-    """Returns whether a host with this `Standing` contributes to a bad `Health`.
+    """Returns whether a host with this `Standing` is to blame for a bad `Health`.
 
-    By default every host counts as contributing, which is right for the members of a quorum.
+    By default every host is blamed. That is right for a service with a quorum, which depends on all its hosts.
     """
     fix: Callable[[Any], str] = lambda health: ""
     """Returns the advice of `doctor` for a bad `Health`.
