@@ -56,13 +56,13 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     by_host = {host: _select_shared_settings(host, survey, draft) for host, survey in surveys.items()}
     _draft_peer_ports(surveys, draft)
 
-    agreed = draft.choose_common_settings(by_host, "zoo.cfg")
-    admin_port = agreed.pop("admin.serverPort", "8080")
-    has_admin_server = agreed.pop("admin.enableServer", "") == "true"
+    common_settings = draft.choose_common_settings(by_host, "zoo.cfg")
+    admin_port = common_settings.pop("admin.serverPort", "8080")
+    has_admin_server = common_settings.pop("admin.enableServer", "") == "true"
     if has_admin_server and admin_port != "0":
         draft.set(("zookeeper", "admin_port"), to_int_if_numeric(admin_port))
 
-    for name, value in agreed.items():
+    for name, value in common_settings.items():
         _draft_setting(name, value, draft)
     _draft_process_settings(surveys, draft)
 
