@@ -1,8 +1,10 @@
 """Builds the steps that start, restart and stop the cluster's services.
 
 mesosctl sets up hosts in stages. A `Step` pairs a stage with a function that returns each host's resources for that
-stage. A resource is a desired state, such as a running service or a file's content. `start-cluster`, `restart`,
-`stop-cluster` and other operations apply these steps.
+stage. A resource is a desired state, such as a running service or a file's content. The resource `Command` has two
+shell scripts: `apply` runs if `check` fails. `facts` is what a host has reported about itself.
+
+`start-cluster`, `restart`, `stop-cluster` and other operations apply these steps.
 """
 
 from __future__ import annotations
@@ -65,13 +67,14 @@ def _list_installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, f
 def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     """Return the names of the services that only `bootstrap` may start.
 
-    Such a service is not enabled yet, and `bootstrap` still has work to do for it. Either the service's unit file has
-    not been written, or the service belongs to an installation that mesosctl has not taken over yet.
+    Such a service is not enabled yet, and `bootstrap` still has to install it. Either the service's unit file has not
+    been written, or somebody else has installed the service and mesosctl has not taken it over yet.
     """
     # `ownership.paths` has the files that mesosctl has already written on this host.
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
 
-    # "Strangers" are services that use a declared port, but were not started by mesosctl.
+    # Find the services that somebody else has installed. `strangers` are services that use a port from the inventory,
+    # but were not started by mesosctl. A ZooKeeper is foreign if it has a configuration that mesosctl did not write.
     foreign = facts.mesos.strangers.keys() - facts.mesos.installed
     if facts.zookeeper.config != "absent" and not facts.zookeeper.ours:
         foreign.add("zookeeper")
@@ -91,7 +94,8 @@ def make_restart_step(component: Component, restart_id: str) -> Step:
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         services = _list_installed_services(stage, cluster, host, facts)
-        # This command runs once for each `restart_id`, and its `notify` then restarts the service.
+        # This command writes `restart_id` to a marker file, unless the file already has that id. Whenever the command
+        # runs, its `notify` restarts the service.
         restart_trigger = Command(
             name=f"restart of {component.service}",
             check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(restart_id)} ]',
@@ -115,7 +119,8 @@ def make_stop_step(component: Component) -> Step:
         if not host.has(component.role):
             return []
         if facts.init == "systemd":
-            # A failed service that is waiting for its automatic restart is not "active", but must be stopped too.
+            # The service counts as running unless its state is "inactive" or "failed". Testing for "active" would miss
+            # a service that is waiting for its automatic restart, and that service must be stopped too.
             state = f"systemctl show -p ActiveState --value {sh(f'{component.service}.service')}"
             running_check = f"case $({state}) in inactive | failed) false ;; esac"
             stop = f"systemctl stop {sh(f'{component.service}.service')}"

@@ -43,9 +43,10 @@ class Occupancy:
     def can_spare(self, plans: Sequence[Moves]) -> bool:
         """Whether the apps can bear a drain of several agents together.
 
-        `plans` has a separate drain plan for each of these agents. The joint drain must not kill more tasks of an app
-        than the separate plans kill in total. It also must not kill more than a tenth of the app's instances, unless
-        the drain of a single agent kills as many.
+        `plans` has a separate drain plan for each of these agents. A drain kills a task without a replacement if the
+        task fits on no other agent. For each app, the joint drain must meet two limits. It must not kill more tasks
+        than the separate plans kill in total. And it must not kill more than a tenth of the app's instances (`BATCHES`
+        is 10), unless a single agent's drain already kills as many.
         """
         if len(plans) < 2:
             return True
@@ -95,9 +96,9 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
 def _needs_own_batch(turn: Turn) -> bool:
     """Whether the host must have a batch to itself.
 
-    A "server" needs its own batch. That is a host with any role besides the agent, such as the load balancer, and only
-    a few hosts have each such role. A host also needs its own batch if its drain must wait for a deployment, because
-    that deployment may still need the agent.
+    A "server" is a host with any role besides the agent, such as the load balancer. Only a few hosts have each such
+    role, so each server needs its own batch. A host also needs its own batch if its drain must wait for a deployment,
+    because that deployment may still need the agent.
     """
     return is_server(turn.host) or bool(turn.moves and any(move.waits for move in turn.moves.moves))
 
@@ -105,8 +106,9 @@ def _needs_own_batch(turn: Turn) -> bool:
 def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
     """Whether the turn may join the batch.
 
-    The hosts of a batch must be alike in two ways. The updates restart Docker on all of them or on none. And an
-    interrupted run has already drained all of them or none.
+    The turn must not need its own batch, and at most one host of a batch may hold data. The hosts must also be alike in
+    two ways. First, the updates restart Docker either on all hosts or on none. Second, either all hosts or none were
+    left drained by an interrupted command.
     """
     first = batch[0].needs
     return (
@@ -120,8 +122,8 @@ def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
 def _may_hold_data(turn: Turn) -> bool:
     """Whether the host may store an app's data.
 
-    The answer is True if the host has an instance that can run nowhere else, or tasks of other frameworks, or if its
-    tasks are unknown. Two such hosts never share a batch, because they may have replicas of one database, even in
-    different apps.
+    The answer is True if the host has an instance that can run nowhere else, if it has tasks of other frameworks, or if
+    its tasks are unknown. Two such hosts never share a batch, because they may have replicas of one database. That is
+    possible even if the replicas are different apps.
     """
     return turn.moves is None or bool(turn.apps_losing_pinned_instances or turn.moves.others)

@@ -26,10 +26,10 @@ from mesosctl.templates.filters import sh
 REBOOT_MARKER = "/run/mesosctl-reboot-requested"
 """A file that marks a host as still having to reboot. It disappears with the reboot, which empties /run."""
 DRAIN_MARKER = f"{STATE_DIR}/drained-for-patching"
-"""A file that exists while `patch` or `reboot` keeps the agent drained. It contains the name of that command.
+"""A file that exists while `patch` or `reboot` keeps the agent drained, that is, free of tasks.
 
-These commands return an agent to service only if the file exists. So an agent that the operator has drained stays
-drained.
+The file contains the name of the command. These commands return an agent to service only if the file exists. An agent
+that the operator has drained has no such file, and therefore stays drained.
 """
 ON_REQUEST = "requested"
 """The reason for a reboot that the operator has asked for."""
@@ -51,7 +51,7 @@ class Needs:
     is_requested: bool = False
     """Whether mesosctl has requested a reboot that has not happened yet."""
     drained_by: str = ""
-    """`patch` or `reboot`, if one of them has drained the agent and not yet returned it to service."""
+    """The command ("patch" or "reboot") that has drained the agent and not yet returned it to service, or ""."""
 
     @property
     def restarts_containers(self) -> bool:
@@ -66,7 +66,7 @@ class Needs:
 def make_updates_resource(cluster: Cluster, host: Host, facts: Facts) -> Updates:
     """Return the resource (a desired state) that installs all OS updates, but holds back Mesos and ZooKeeper.
 
-    Mesos and ZooKeeper are left to `mesosctl upgrade`, which can roll them back.
+    Those two are left to `mesosctl upgrade`, which can roll back a failed upgrade.
     """
     packages = package_versions.map_packages_to_services(
         cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE

@@ -1,8 +1,10 @@
 """The operation behind `mesosctl patch` and `mesosctl reboot`.
 
-Each host takes a "turn": it gets its OS updates and, where needed, is drained and rebooted. The first host goes alone,
-as a canary. After it, "servers" (hosts with any role besides the agent) go one at a time, and agents in batches. All
-servers must work before each batch begins, and the first failure stops the operation.
+Each host takes a "turn": it gets its OS updates and, where needed, is drained of its tasks and rebooted. The first host
+takes its turn alone, as a canary. Then the "servers" (hosts with any role besides the agent) follow one at a time, and
+the agents follow in batches. All servers must work before each batch begins, and the first failure stops the operation.
+
+Marker files on the hosts record requested reboots and drains, so that an interrupted command can be resumed.
 """
 
 from __future__ import annotations
@@ -62,7 +64,8 @@ class Patch(Operation[PatchPlan, Patched]):
         is_resumed = any(need.is_requested or need.drained_by == self.action for need in host_needs.values())
         if not self.with_updates:
             host_needs = {name: _adjust_for_reboot(need, is_resumed) for name, need in host_needs.items()}
-        # A host whose updates could not be listed (`unread`) is included, so that the problem is reported below.
+        # Select the hosts that have anything to do (`any`). Also select a host whose updates could not be listed
+        # (`unread`), so that its problem is reported below.
         hosts = [host for host in context.limit.hosts if host_needs[host.name].any or host_needs[host.name].unread]
 
         statuses = _gather_server_statuses(context)

@@ -65,11 +65,17 @@ def is_server(host: Host) -> bool:
 def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
     """Return the turns in their planned order.
 
-    If a host's turn was interrupted, that host comes first. Otherwise the first host serves as a canary: it is the
+    If a host's turn was interrupted, that host comes first. Otherwise the first host serves as a canary, and is the
     least important of the hosts that get updates. The other turns follow as `order_remaining_turns` sorts them.
+    `statuses` has the state of the servers, by host name.
     """
 
     def risk(turn: Turn) -> tuple[bool, bool, int, bool, bool]:
+        """Return a sort key that is lowest for the best first host.
+
+        In order of priority, that host was interrupted, gets updates, leads few services, loses no pinned instance, and
+        is no server.
+        """
         is_interrupted = bool(turn.needs.drained_by)
         leaderships = _count_leaderships(statuses.get(turn.host.name))
         return (
@@ -87,9 +93,9 @@ def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> li
 
 
 def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
-    """Sort the turns: interrupted ones first, then servers, then agents.
+    """Sort the turns: interrupted turns first, then servers, then agents.
 
-    Leaders are the last of the servers, so that the leadership moves as rarely as possible.
+    Servers that lead a service come last among the servers, so that the leadership moves as rarely as possible.
     """
 
     def rank(turn: Turn) -> tuple[bool, bool, int]:

@@ -35,11 +35,12 @@ FAILURE_ADVICE = "the remaining hosts were not changed. Fix this, then run the s
 REQUEST_REBOOT = Command(
     name="reboot request", check=f"[ -e {needs.REBOOT_MARKER} ]", apply=f": >{needs.REBOOT_MARKER}"
 )
-"""Marks a host as one that still has to reboot."""
+"""The command that marks a host as still having to reboot, by creating an empty marker file."""
 _UPDATES_STEP = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.make_updates_resource(*given)])
 _FORGET_DRAIN = Command(
     name="end of the drain", check=f"[ ! -e {needs.DRAIN_MARKER} ]", apply=f"rm {needs.DRAIN_MARKER}"
 )
+"""The command that deletes the marker file of a drain."""
 
 
 def apply_quietly(context: ClusterWriter, command: Command) -> None:
@@ -173,11 +174,12 @@ class Batch:
 
     def _reboot_hosts(self, hosts: Sequence[Host]) -> None:
         """Reboot the hosts, and wait until they answer again. Raises MesosctlError on timeout."""
-        # The marker file disappears with the reboot. It contains a random id, so that a marker left by an earlier,
-        # failed attempt does not make this attempt skip the reboot.
+        # The command writes the reboot marker and starts the reboot, unless the marker already has this attempt's
+        # random id. Without the id, a marker left by an earlier, failed attempt would make this attempt skip the
+        # reboot.
         attempt = secrets.token_hex(4)
-        # The delay lets our program finish first. A systemd unit of its own keeps the command alive after our SSH
-        # session has closed.
+        # Reboot after two seconds, so that our script on the host can finish first. The reboot must outlive our SSH
+        # session. So it runs in its own systemd unit, or in its own session on a host without systemd.
         later = "sh -c 'sleep 2; exec reboot'"
         start = (
             f"if [ -d /run/systemd/system ]; then systemd-run -q {later}; else setsid -f {later} >/dev/null 2>&1; fi"
@@ -190,7 +192,7 @@ class Batch:
         if lock := self.context.lock:
             lock.held.difference_update(host.name for host in hosts)
 
-        # A host is back when it answers and its marker file is gone.
+        # A host is back when it answers and its marker file is gone. The marker is in /run, so the reboot deletes it.
         away = list(hosts)
 
         def are_back() -> bool:
@@ -218,8 +220,8 @@ class Batch:
     def _wait_for_apps(self, before: dict[str, int]) -> None:
         """Wait until the apps of these hosts have as many ready instances as `before`.
 
-        For example, one replica of a database may still be starting here. Without the wait, the next batch might reboot
-        the host of the only other replica.
+        For example, one replica of a database may still be starting on a rebooted host. Without the wait, the next
+        batch might reboot the host of the only other replica.
         """
         lagging = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
 

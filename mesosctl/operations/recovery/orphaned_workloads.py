@@ -69,7 +69,7 @@ class Losses:
     volumes: tuple[Volume, ...] = ()
     """The volumes that will be released."""
     trash: Mapping[str, str] = field(default_factory=dict)
-    """How long each agent keeps released volumes in its trash, by host name. Other agents delete them at once."""
+    """How long each agent keeps released volumes in its trash, by host name. An unlisted agent deletes them at once."""
     too_full: Collection[str] = ()
     """The ids of the volumes that cannot be kept in the trash, because their disk is too full."""
     trash_caveats: Mapping[str, str] = field(default_factory=dict)
@@ -102,7 +102,8 @@ class Losses:
         return TOO_FULL_FOR_TRASH if volume.host in self.trash else "will be deleted: this agent has no trash"
 
     def find_refusals(self, reason: str) -> Iterator[Problem]:
-        """Yield one problem if any volume may be released. The operator must accept it before the operation goes on.
+        """Yield one problem if any volume may be released. The operation stops unless the operator accepts that
+        problem.
 
         `reason` explains why Marathon's state lacks the volumes.
         """
@@ -129,8 +130,9 @@ def gather_workloads(context: ClusterReader) -> Workloads:
     fully_known = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
 
     framework_name = get_framework_name(cluster)
-    # Keep only Marathon's tasks. The files of Apache's agent do not give the name of a task's framework, so
-    # `task.framework` has the framework's id instead. Such a task may be Marathon's, and is kept too.
+    # Keep only Marathon's tasks. `task.framework` is normally the name of the task's framework. But the files of
+    # Apache's agent lack that name, and `task.framework` then equals the framework's id. Such a task may be Marathon's,
+    # so it is kept too.
     tasks: list[Task] = []
     for report in reports:
         for task in report.tasks:
@@ -165,8 +167,8 @@ def compute_losses(
 ) -> Losses:
     """Return which of the `workloads` are lost if Marathon runs with this `state` and `framework_id`.
 
-    `framework_id` is "" if the id is unknown, as with Apache's Marathon. `former` is Marathon's present framework id,
-    before `state` is restored.
+    `framework_id` is "" if the id is unknown, as with Apache's Marathon. `former` is the framework id that Marathon has
+    now, and will give up when `state` is restored.
     """
     cluster = context.cluster
     instances = trees.collect_instance_ids(state)
@@ -199,7 +201,10 @@ def compute_losses(
 
 
 def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -> None:
-    """Tear down the frameworks of Marathons that will never subscribe again. Their tasks die, but volumes stay."""
+    """Tear down the frameworks of Marathons that will never subscribe again.
+
+    The master kills their tasks, but keeps their volumes.
+    """
     for framework_id in framework_ids:
         context.record_change(f"teardown of the previous Marathon {framework_id}")
         with context.apis() as apis:
@@ -210,8 +215,11 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
     """Wait until Marathon has released the lost volumes, so that this happens while the operator watches.
 
     Marathon can release a volume only when the master offers that volume. Apache's Marathon, and the Marathon of
-    mesosctl 0.2, ask for no offers while they are idle. They do get all offers after a restart. So if volumes remain,
-    Marathon is restarted. A warning lists each volume that still remains afterwards, or that is on a drained agent.
+    mesosctl 0.2, ask for no offers while they are idle, but get all offers after a restart. So if volumes remain,
+    Marathon is restarted.
+
+    A warning lists each volume that still remains afterwards. Volumes on drained agents are never offered, so they get
+    the warning without a wait.
     """
     drained = find_drained_hosts(context).values() if losses.volumes else ()
     not_offered = {volume for volume in losses.volumes if volume.host in drained}

@@ -3,10 +3,10 @@
 The bundled runtime is mesosctl's own implementation of Mesos, and Clusterd is a fork of Apache Mesos. The manual calls
 this move "outgrowing" the bundled runtime.
 
-Both clusters run the same Marathon, so its state is restored as usual, with two changes. First, job schedules are
-disabled, and active job runs and event subscribers are dropped. The old cluster may still be running, and these things
-must not act in both clusters. Second, definitions that the new agents cannot run, such as a Docker app with a secret,
-are scaled to 0.
+Both clusters run the same Marathon, so Marathon's state is restored as usual, with two changes. First, job schedules
+are disabled, and active job runs and event subscribers are dropped. The old cluster may still be running, and jobs and
+events must not occur twice. Second, apps and pods are scaled to 0 if the new agents cannot run them. An example is a
+Docker app with a secret.
 
 The module also lists what will work differently, for the operator to accept.
 """
@@ -111,8 +111,8 @@ def is_outgrowing(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) ->
 def require_empty(cluster: Cluster, present: Data) -> None:
     """Raise RefusedError if the cluster already has apps or jobs.
 
-    Such apps may be left from a trial restore. The final restore would keep their outdated volumes, and not use the
-    data in the final backup.
+    An operator may try the move with an early backup, and restore a final backup later. If the apps from the trial were
+    still there, the final restore would keep their outdated volumes instead of using the final backup's data.
     """
     if names := [*sorted(trees.list_app_versions(present)), *(f"job {id}" for id in trees.list_jobs(present))]:
         raise RefusedError(
@@ -141,7 +141,8 @@ def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume],
     definitions = [*_read_apps_and_pods(records), *(_Definition(f"job {job.id}", make_job_app(job)) for job in jobs)]
     findings = _find_differences(definitions, cluster, setup)
 
-    # Apps and pods that cannot run here are scaled to 0. Jobs need no scaling, so the intersection leaves them out.
+    # Scale the apps and pods that cannot run here to 0. `obstacles` may also name jobs, which need no scaling. The
+    # intersection with the ids of apps and pods leaves the jobs out.
     obstacles = [*findings[Effect.REFUSED], *findings[Effect.FAILS]]
     suspended = sorted({name for name, _ in obstacles} & trees.list_app_versions(backup).keys())
     # None removes the record of the event subscribers.
@@ -208,7 +209,7 @@ def _find_differences(
 ) -> Mapping[Effect, list[tuple[str, str]]]:
     """Find what the new cluster treats differently in these definitions.
 
-    Returns, for each kind of effect, pairs of a definition's name and a description.
+    The result maps each kind of effect to a list of pairs: a definition's name, and a description of the difference.
     """
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
     hostnames = [flags["hostname"] for flags in agents]

@@ -1,15 +1,15 @@
 """`mesosctl recover quorum HOST…`: rebuilds the ZooKeeper ensemble after the loss of a majority of its servers.
 
-The surviving servers become the new ensemble. This gives up ZooKeeper's guarantees. The survivors may lack the last
+The surviving servers become the new ensemble. Doing so gives up ZooKeeper's guarantees. The survivors may lack the last
 changes, and if the lost servers returned, they would form a quorum of their own. So the operation first blocks the
 routes to the lost hosts. It then stops the surviving servers, keeps a copy of their data, and configures everything
 without the lost hosts. The survivor with the newest data starts first, so that it takes part in the first election.
 
-The inventory is written last. Until then it still lists the lost hosts, so any operator can run the same command again
-to continue an interrupted recovery.
+The inventory is written last. Until then the inventory still lists the lost hosts, so any operator can run the same
+command again to continue an interrupted recovery.
 
 The work on the hosts is divided into `Step`s. Each step has a function that returns a host's "resources", which are
-desired states such as a file or a running service.
+desired states such as a file or a running service. `facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -93,7 +93,9 @@ class Rebuild(Plan):
 
 
 class RebuildRefusal(SafetyRefusal):
-    """Raised if the recovery would release volumes that the operator has not agreed to lose. `plan` lists them."""
+    """Raised if the recovery would release volumes that the operator has not agreed to lose. `plan` lists the
+    volumes.
+    """
 
     def __init__(self, plan: Rebuild, refusals: Sequence[Problem]) -> None:
         self.plan = plan
@@ -104,9 +106,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     """Rebuilds the ZooKeeper ensemble, and restarts the cluster, without the lost hosts."""
 
     action = "recover quorum"
-    # If a safety check stops this operation, the error does not suggest `--accept`. The checks that are not waived
-    # guard against dangerous edits of the inventory. This operation would apply such an edit too, but the edit has to
-    # wait until the cluster works again. Only the loss of volumes can be accepted; see `check`.
+    # An empty `accepts_with` keeps the errors of safety checks from suggesting `--accept`. A check that still fails has
+    # found some other dangerous edit in the inventory. The operator should not push that edit through with the
+    # recovery, but undo it until the cluster works again. Only the loss of volumes can be accepted; see `check`.
     accepts_with = ""
 
     def __init__(self, cluster: Cluster, lost: Sequence[str]) -> None:
@@ -145,8 +147,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         # If a server already has the new list of members, an earlier attempt was interrupted.
         members = {host.zookeeper_id for host in servers}
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
-        # A resumed recovery does not look for signs of life. The lost hosts are cut off by then, and there is no way
-        # back.
+        # A resumed recovery does not check whether the lost hosts are alive. The earlier attempt has already cut them
+        # off, and the recovery can only be completed.
         if not resumed:
             refuse(self._find_signs_of_life(context))
 
@@ -188,8 +190,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         """Rebuild the ensemble, restart the other services, and give up what ran on the lost hosts."""
         new_context = context.with_inventory(plan.inventory).accepting(*WAIVED_SAFETY_CHECKS)
 
-        # Each call of `run` raises an error at its end if a server has failed. That is why the steps are spread over
-        # several calls: within one call, the other servers would carry on without the failed server.
+        # `run` raises an error for a failed server only after its last step. Until then, the other servers carry on
+        # without the failed server. So the steps are spread over several calls, each of which must succeed before the
+        # next begins.
         def run(*steps: Step) -> None:
             run_steps(new_context, list(steps), RETRY_ADVICE)
 
@@ -265,7 +268,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         logins = context.on(*self._lost).log_in(context.connect(context.cluster))
         for host in self._lost:
             failure = logins.failures.get(host.name)
-            # A forwarded port refuses connections when the machine behind it is off.
+            # A refused connection normally shows that the machine is on. But a forwarded port also refuses connections
+            # when the machine behind it is off.
             is_forwarded = failure is not None and failure.cause == "refused" and _may_be_forwarded(host)
             if not failure or not (failure.cause in SWITCHED_OFF_CAUSES or is_forwarded):
                 reached_from[host.name].append("this machine")
@@ -298,7 +302,11 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
 
 def _may_be_forwarded(host: Host) -> bool:
-    """Whether SSH may reach the host through a forwarded port, and not at the address that the other hosts use."""
+    """Whether SSH may reach the host through a forwarded port, and not at the address that the other hosts use.
+
+    That is possible if the inventory sets a separate SSH address, or if the host's address is not derived from its SSH
+    destination.
+    """
     if host.ssh.address:
         return True
     # `place` says how the host's address was determined. A `GIVEN` address was set in the inventory, and a `FOUND`
@@ -387,7 +395,11 @@ def _make_install_steps(new_context: ClusterReader) -> list[Step]:
 
 
 def _resources_to_copy_data(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the commands that keep a copy of a survivor's ZooKeeper data on its host."""
+    """Return the commands that keep a copy of a survivor's ZooKeeper data on its host.
+
+    Each command copies the folder `version-2` under a temporary name, flushes the disk, and then renames the copy. So a
+    folder with the final name is always complete, and the command is skipped if that folder exists.
+    """
     if host.name not in plan.survivors:
         return []
     copies: list[Resource] = []
@@ -404,7 +416,8 @@ def _resources_to_copy_data(plan: Rebuild, cluster: Cluster, host: Host, facts: 
 def _resources_to_start_newest(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that start ZooKeeper on the newest survivor, and none for other hosts.
 
-    That server cannot have a quorum until the others start. So it counts as ready as soon as it answers at all.
+    That server cannot have a quorum until the other servers start. So it counts as ready as soon as it gives any answer
+    to ZooKeeper's `srvr` command.
     """
     if host.name != plan.newest:
         return []
