@@ -94,8 +94,8 @@ class Batch:
         ready_before = self._count_ready_instances()
 
         # An update of Docker restarts the containers, so in that case the tasks move away first.
-        is_drained = any(need.restarts_containers for need in needs_by_host.values())
-        if is_drained:
+        drains_before_updates = any(need.restarts_containers for need in needs_by_host.values())
+        if drains_before_updates:
             self._drain_agents(self.turns)
         if outdated := [host for host in self.hosts if needs_by_host[host.name].updates]:
             raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES_STEP]), FAILURE_ADVICE)
@@ -103,7 +103,7 @@ class Batch:
 
         # The updates may have made a reboot necessary.
         rebooting = [turn for turn in self.turns if needs_by_host[turn.host.name].reboot]
-        if not is_drained:
+        if not drains_before_updates:
             self._drain_agents(rebooting)
         for turn in rebooting:
             self.context.events.say(f"{turn.host.name}: rebooting ({needs_by_host[turn.host.name].reboot})")

@@ -213,12 +213,12 @@ def _find_differences(
     """
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
     hostnames = [flags["hostname"] for flags in agents]
-    site = _describe_site(cluster, agents)
+    cluster_features = _describe_site(cluster, agents)
 
     findings: dict[Effect, list[tuple[str, str]]] = {effect: [] for effect in Effect}
     for definition in definitions:
         refused_fields = set()
-        for field, difference in find_differences(definition.spec, site):
+        for field, difference in find_differences(definition.spec, cluster_features):
             findings[difference.effect].append((definition.name, str(difference)))
             if difference.effect is Effect.REFUSED:
                 refused_fields.add(field)
