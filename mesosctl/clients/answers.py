@@ -20,9 +20,9 @@ from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.support.frozen import frozen
 
 Spec = dict[str, Any]
-"""The definition of an app, a pod or a group. It stays JSON, so that fields of newer Marathon releases are not lost."""
+"""The definition of an app, a pod or a group, as plain JSON. A struct would drop fields of newer Marathon releases."""
 Document = dict[str, Any]
-"""The undecoded JSON of a response. It is only shown to the user, as with `-o json`, and no decision depends on it."""
+"""The undecoded JSON of a response. It is only shown to the user, as with `-o json`, and never used for decisions."""
 
 Struct = TypeVar("Struct")
 
@@ -95,7 +95,7 @@ class InfoAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     setup: dict[str, Any] | None = None
     """The server settings that determine which definitions Marathon accepts, such as its role and its features.
 
-    This is the JSON of a `marathon_model.Setup`. Only mesosctl's Marathon sends it, since release 0.2.
+    This is the JSON of a `marathon_model.Setup`. Only the Marathon of mesosctl 0.2 or later sends this field.
     """
 
 
@@ -231,7 +231,7 @@ class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RoutesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
-    """The response of `/v2/ingress?id=`, with the routes of one app."""
+    """The response of `/v2/ingress?id=APP`, with the routes of one app."""
 
     routes: tuple[RouteAnswer, ...] = ()
     problems: dict[str, tuple[str, ...]] = {}
@@ -252,7 +252,7 @@ class AppNamesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
 
 
 class NameListAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
-    """The response of `/v2/names?id=`, with the DNS names and virtual IPs of apps."""
+    """The response of `/v2/names?id=APP`, with the DNS names and virtual IPs of apps."""
 
     apps: dict[str, AppNamesAnswer] = {}
     attached: bool = False

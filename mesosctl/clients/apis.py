@@ -107,20 +107,20 @@ class ClusterApis:
         from mesosctl.clients import endpoints
 
         # Create the cached property `_routes` now. Several threads will call the returned function at once, and each
-        # might otherwise create its own.
+        # thread might otherwise create its own `Routes`.
         _ = self._routes
         return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
     def _connect_to_server(self, url: str, login: Login | None) -> HttpServer:
-        """Return a client of the server at `url`. It trusts the cluster's CA, and connects directly or through SSH."""
+        """Return a client of the server at `url`. The client trusts the cluster's CA, and may connect through SSH."""
         from mesosctl.transport.http import HttpServer
 
         if not self.cluster:
             return HttpServer(url, login=login, ca_file=self._ca_file)
         from mesosctl.clients import endpoints
 
-        # To verify a secured cluster, this machine needs the CA from its local file of the cluster's secrets (the
-        # "vault"). Fail early if that file is missing.
+        # To verify the servers of a secured cluster, this machine needs the cluster's CA certificate. The certificate
+        # is in the "vault", the local file with the cluster's secrets. Fail early if that file is missing.
         if not self._ca_file:
             endpoints.require_vault(self.cluster)
         # `dial` opens the connection. `advice` has hints for the messages of connection errors. `renew` is called if
@@ -138,9 +138,9 @@ class ClusterApis:
     ) -> HttpServer | None:
         """Return a new client that uses newer certificates and passwords than `stale_cluster` has, or None.
 
-        The HTTP client calls this when it does not trust a server's certificate, which may mean that the cluster's
-        secrets were rotated. A subclass may then look for newer secrets. This base class always returns None, because
-        its users have just fetched the newest secrets from the hosts.
+        The HTTP client calls this method when it does not trust a server's certificate. The cause may be that the
+        cluster's secrets were rotated, so a subclass can look for newer secrets here. This base class always returns
+        None. The commands that use it directly have just fetched the newest secrets from the hosts.
         """
         return None
 

@@ -62,7 +62,7 @@ class DockerSession:
         self._exit_code: int | None = None
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
-        """Start the command with these environment variables. With a `size` in rows and columns, it gets a terminal."""
+        """Start the command with these environment variables. A `size` (rows, columns) gives the command a terminal."""
         self._program = command[0]
         self._has_terminal = size is not None
         self._control = self._transport.connect(self._host)
@@ -91,8 +91,8 @@ class DockerSession:
         Raises MesosctlError if the command could not be started.
         """
         for is_stderr, data in self._read_output_pieces():
-            # The command itself could print the same text. So also check that it has no process id, and thus never
-            # started.
+            # The command itself could print the same text. So also check that the command has no process id, which
+            # proves that it never started.
             if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
                 raise self._make_start_error(data.decode(errors="replace").strip())
             yield is_stderr, data
@@ -183,7 +183,8 @@ class DockerSession:
             state = self._inspect()
             if state["Running"] and (pid := int(state["Pid"])) > 1:
                 with self._control_lock:
-                    # `upload` runs a shell script with `chunks` as its standard input. This script needs no input.
+                    # Signal the process group (`-PID`), or only the process if that fails. `upload` runs a shell script
+                    # with `chunks` as its standard input, and this script needs no input.
                     self._control.upload(f"kill -s {signal_name} -- -{pid} || kill -s {signal_name} {pid}", chunks=())
 
     def _call_engine(self, method: str, path: str, body: Json | None = None) -> Json:
@@ -195,10 +196,10 @@ class DockerSession:
         return dict(json.loads(self._extract_body(answer, pipe.errors) or "{}"))
 
     def _extract_body(self, answer: bytes, errors: str) -> bytes:
-        """Return the body of an HTTP response. Raises SessionError unless its status is 2xx.
+        """Return the body of an HTTP response. Raises SessionError unless the status is 2xx.
 
-        `errors` is what `docker system dial-stdio` has written to standard error. It becomes the error's message if the
-        body is empty.
+        `errors` is what `docker system dial-stdio` has written to standard error. That text becomes the error's message
+        if the body is empty.
         """
         head, _, body = answer.partition(_END_OF_HEAD)
         _, _, status = head.partition(b" ")  # the head begins like `HTTP/1.0 200 OK`

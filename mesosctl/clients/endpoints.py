@@ -3,8 +3,9 @@
 A cluster is either open or secured. In a secured cluster, mesosctl manages the certificates and passwords, and keeps
 them in a local file called the vault.
 
-While an open cluster is being secured, `cluster.moving` is true, and some of its services may not use TLS yet.
-`cluster.secure` is a string during that time. So `cluster.secure is True` tests that the cluster is fully secured.
+Securing an open cluster takes several rounds of restarts. During that transition, `cluster.moving` is true, and some
+services may not use TLS yet. `cluster.secure` is then a string instead of a bool. So only `cluster.secure is True`
+means that the cluster is fully secured.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ def require_vault(cluster: DeclaredCluster) -> None:
 
 
 def build_connection_advice(cluster: DeclaredCluster) -> dict[str, str]:
-    """Return advice for the connection errors that can occur if this machine's data about the cluster are outdated.
+    """Return advice for connection errors that may be caused by outdated data on this machine.
 
     Each key is the cause of an error, such as `refused`, and its value is the advice.
     """
@@ -113,8 +114,8 @@ def find_agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     Root on the agent's host can read any password that is sent to the agent. So in a secured cluster, each agent is
     sent a password that is valid only for that agent.
 
-    This applies only to a "confined" host, which has never had any secrets except its own agent's. A host that is or
-    was also a master, for example, already knows the cluster-wide password, and is sent that password.
+    This protection only helps on a host that has never had more than its own agent's secrets (`was_never_server`).
+    Other hosts, such as a current or former master, already know the cluster-wide password, and are sent that password.
     """
     vault, target = cluster.vault, urlsplit(agent_url)
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:

@@ -39,9 +39,7 @@ class ActiveRun(NamedTuple):
 
 
 class NoJobsError(MarathonError):
-    """This Marathon does not support jobs, because it is Apache Marathon or comes from an earlier release of
-    mesosctl.
-    """
+    """This Marathon does not support jobs. It is either Apache Marathon, or from an earlier release of mesosctl."""
 
 
 class JobClient:
@@ -74,18 +72,19 @@ class JobClient:
         return self._put(job, exists=exists, dry_run=False)
 
     def destroy(self, id: str, *, stop_runs: bool) -> None:
-        """Delete a job. With `stop_runs`, also stop its active runs.
+        """Delete a job. With `stop_runs`, also stop the job's active runs.
 
-        Without `stop_runs`, Marathon refuses to delete a job that has active runs. Its status 409 is raised as
-        `Exists`.
+        Without `stop_runs`, Marathon refuses to delete a job that has active runs. Marathon then responds with status
+        409, which the client raises as the error `Exists`.
         """
         self._request_for_job(id, "DELETE", _build_path(id), stopCurrentJobRuns=str(stop_runs).lower())
 
     def start(self, id: str) -> RunStatus:
         """Start a run of a job.
 
-        While the leader changes, the client may repeat the request at another Marathon server. To keep that from
-        starting two runs, the client chooses the random suffix of the run's id. Both requests then ask for the same id.
+        While the leader changes, the client may repeat the request at another Marathon server, which could start a
+        second run. To prevent that, the client chooses the random suffix of the run's id itself. Both requests then ask
+        for the same id.
         """
         suffix = "".join(random.choices(string.ascii_letters + string.digits, k=5))
         return self._decode(self._request_for_job(id, "POST", _build_path(id, "runs"), idSuffix=suffix), RunStatus)
@@ -107,9 +106,10 @@ class JobClient:
         return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
-        """If the user's account is limited to certain Marathon groups, return the first of them. Otherwise return None.
+        """Return the first Marathon group that the user's account may deploy to, or None if the account is not so
+        limited.
 
-        Such an account has the kind `deploy`.
+        Only accounts of the kind `deploy` are limited to certain groups.
         """
         login = self._request_for_job(None, "GET", "/v2/login").get("login") or {}
         return str(login["groups"][0]) if login.get("kind") == "deploy" else None
@@ -129,7 +129,8 @@ class JobClient:
         `id` is None if the request is not about an existing job.
 
         A 404 is ambiguous: the server may not support jobs, or the job may be unknown, or the run may be unknown. To
-        raise the right error, this method then fetches the list of jobs, which raises NoJobsError in the first case.
+        tell these cases apart, this method fetches the list of jobs after a 404. That request raises NoJobsError if the
+        server does not support jobs.
         """
         try:
             return self.marathon.request(method, path, body, query)

@@ -57,7 +57,7 @@ def api(
       mesosctl api /api/v1 -d '{"type": "GET_QUOTA"}'
       mesosctl api -X PUT /weights -d @weights.json
     """
-    # `call.changes` will be true if the request may change the cluster.
+    # `call` describes the request: its method, its body, its headers, and its `target` (the path with the query).
     call = build_api_call(path, method, None if data is None else _read_request_body(data), headers)
     with closing(choose_server(connection, call, to)) as server:
         if dry_run:
@@ -118,7 +118,8 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
         for chunk in chunks:
             sys.stdout.buffer.write(chunk)
             sys.stdout.buffer.flush()
-        # The caller is about to print an error. A CI log mixes both output streams, so end the body's last line first.
+        # The caller is about to print an error. A CI log mixes standard output and standard error, so make sure that
+        # the error begins on a new line.
         if response.status >= 300 and not chunk.endswith(b"\n"):
             echo(err=True)
         return
@@ -137,8 +138,8 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
 def _indent_json(chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield the body indented if it is one JSON object or array, and otherwise yield its chunks unchanged."""
     body = next(chunks, b"")
-    # The master's event stream is also sent as JSON, but it never ends, so it must not be read whole. It does not pass
-    # this test, because it begins with a number: the length of its first record.
+    # The master's event stream also has the content type JSON. That stream never ends, so it must not be read whole.
+    # The following test excludes the stream, because the stream begins with a number: the length of its first record.
     if body.lstrip()[:1] in (b"{", b"["):
         body += b"".join(chunks)
         with suppress(ValueError):

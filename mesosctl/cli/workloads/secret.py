@@ -4,8 +4,8 @@ A secret is a value, such as a password, that Marathon stores encrypted and pass
 that changes a secret creates an operation, which does the work, and a view, which prints. `perform_on_marathon` then
 runs the operation.
 
-Commands that never ask for confirmation have `ignored_yes_option`. It accepts and ignores --yes, so that a script can
-pass --yes to every command.
+Commands that never ask for confirmation accept and ignore --yes (`ignored_yes_option`), so that a script can pass --yes
+to every command.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
     name = validate_secret_name(name)
     read_value_once = functools.cache(lambda: _read_secret_value(name, raw=raw))
     if not sys.stdin.isatty():
-        # Read piped input now, so that a dry run validates it too. On a terminal, the operation calls the function
-        # later, so a dry run does not prompt.
+        # Read piped input now, so that a dry run validates the input too. On a terminal, the value is only read when
+        # the operation needs it, so a dry run does not prompt.
         read_value_once()
     operation = SetSecret(name=name, value=read_value_once, force=force)
     return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)

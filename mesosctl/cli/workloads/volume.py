@@ -1,8 +1,8 @@
 """The commands `mesosctl volume list`, `export`, `import`, `restore` and `purge`, for the persistent volumes of apps.
 
-`export` and `import` copy a volume to and from a tar file. `restore` and `purge` work on the trash, where agents can
-keep the volumes of destroyed apps for a while. A volume in the trash is also called an entry, and `volume.entry` is the
-id of that entry. For a live volume, `volume.entry` is "".
+`export` and `import` copy a volume to and from a tar file. `restore` and `purge` work on the trash, a folder in which
+agents can keep the volumes of destroyed apps for a while. A volume in the trash is also called an entry, and
+`volume.entry` is its id in the trash. For a live volume, `volume.entry` is "".
 
 The commands here only parse their options. Operations such as `ExportVolume` do the work, and the views in
 `volume_views.py` print the plans and results.
@@ -124,13 +124,14 @@ def _describe_early_deletion(entry: DeletedEntry) -> str:
 
 
 def _format_volume_row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
-    """Return a volume's row for the table of `volume list`. `!` marks a volume that uses more than its reserved
-    size.
+    """Return a volume's row for the table of `volume list`.
+
+    `!` marks a volume that uses more than its reserved size. A `spare` is also the text for the column STATE.
     """
     now = server_time.now()
     if volume.expires:  # only entries of the trash expire
-        # `volume restore` puts a `claim` on an entry if the app has no volume yet. The app's next volume then starts
-        # with the entry's data.
+        # If the app has no volume yet, `volume restore` reserves the entry for the app by setting `claim`. The app's
+        # next volume then starts with the entry's data.
         kind = "waiting for its app" if volume.claim else "trashed"
         state = f"{kind}, {format_duration(volume.expires - now)} left"
     elif spare:
@@ -193,7 +194,7 @@ def _get_binary_stdout() -> BinaryIO:
 
     Raises UsageError if standard output is a terminal, or if it is needed for the JSON or YAML of --output.
     """
-    # `sends_text_to_stderr` is already true here only if --output has asked for JSON or YAML.
+    # At this point, text has only been redirected to standard error if --output has asked for JSON or YAML.
     if screen.sends_text_to_stderr:
         raise UsageError("standard output cannot carry both the volume and a document", fix="give a file, or omit -o")
     if sys.stdout.isatty():

@@ -45,10 +45,10 @@ class VolumeExportView(ClusterView[ExportPlan, Transferred]):
     """The name of the destination in messages, such as "standard output"."""
 
     def show_plan(self, plan: ExportPlan, *, dry_run: bool) -> None:
-        """Print what will be exported, and whether the app will be stopped for it.
+        """Print what will be exported, and whether the app will be stopped during the export.
 
         `plan.instance` is the app's instance that must be stopped while the volume is read, if any. `plan.is_live`
-        means that a task keeps running instead, and may write to the volume during the export.
+        means that the task keeps running instead, and may write to the volume during the export.
         """
         echo(f"  {describe_volume(plan.volume)} will be written to {self.target}")
         if plan.replaces:
@@ -93,8 +93,8 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         if plan.orphan:
             echo(f"  it will stand in for the orphaned {describe_volume(plan.orphan)}, which will stay as it is")
 
-        # `previous` is the path to which the volume's current contents are moved. It is "" if they go to the trash
-        # instead.
+        # `plan.previous` is the path to which the volume's current contents are moved. The path is "" if the contents
+        # go to the trash instead.
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:
@@ -139,9 +139,12 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
     def show_plan(self, plan: VolumeRestoration, *, dry_run: bool) -> None:
         """Print where the trashed data will go: into an existing volume, or into the next volume that the app gets.
 
-        In the second case, `plan.volume` is None, and the entry gets a "claim", which is a prefix of persistence ids.
-        The next new volume whose id has this prefix starts with the entry's data. Other entries on the same disk that
-        had the same claim lose it, and are listed in `plan.unclaimed`.
+        `plan.entry` is the trashed volume, and `plan.volume` is the existing volume. If `plan.volume` is None, the
+        entry waits for the app's next volume. The entry is then marked with a "claim", which is a prefix of volume ids.
+        When a volume with a matching id is created, that volume starts with the entry's data.
+
+        Only one entry on a disk can have a given claim. `plan.unclaimed` lists the other entries that will lose the
+        claim.
         """
         # `plan.app` is "" if the data go to a framework other than Marathon.
         owner = plan.app or plan.claim
@@ -150,11 +153,11 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             if not plan.volume.empty:
                 used_size = format_used_size(plan.volume)
                 echo(f"  the current contents of that volume ({used_size}) {describe_trash_fate(plan.volume)}")
-        # If nothing is pending, the entry already has the claim.
+        # If nothing is pending, the entry already has the claim, and there is nothing to print.
         elif plan.pending:
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
-            # `TOO_FULL_FOR_TRASH` is a phrase that says that the data may be deleted, because their disk is too full.
-            # `trash_caveat` returns a warning if the disk is nearly full.
+            # `trash_keeps` is false if the disk is so full that the agent may delete the entry, and the phrase
+            # `TOO_FULL_FOR_TRASH` says so. `trash_caveat` returns a milder warning if the disk is nearly full.
             if not plan.entry.trash_keeps():
                 echo(f"  until then it {TOO_FULL_FOR_TRASH}")
             elif caveat := plan.entry.trash_caveat():
