@@ -46,7 +46,7 @@ from mesosctl.shared.marathon_model.job import JobSpec, job_path, make_job_app
 from mesosctl.shared.marathon_model.job_admission import translate_app_violations
 from mesosctl.shared.marathon_model.names import find_foreign_vips, port_field
 
-# The kinds of login that may use a route. Each set includes the more powerful kinds of the set before it.
+# The kinds of login that may use a route. Each set contains the previous set, and adds one weaker kind.
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}
 """A `deploy` user must also own the `{app}` or `{job}` in the route. Handlers check other ids with `require_own`."""
@@ -162,7 +162,7 @@ class ForbiddenChange(ModelError):
     status, code = 403, Code.FORBIDDEN
 
     def __init__(self, login: LoginEntry, violations: list[Violation], id: str = "") -> None:
-        """`id` is the app, pod or job that the violations are about, if they are about a single one."""
+        """Create the error. If all violations concern the same app, pod or job, pass its `id`."""
         self._reasons = ValidationError(*violations[:10])
         self.violations = tuple(replace(violation, id=id) for violation in self._reasons.violations)
         action = f"deploy {id}" if id else "make this change"
@@ -251,7 +251,8 @@ def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
     """Raise ForbiddenChange unless the caller owns every app, pod and group that differs between the two trees.
 
     A definition also counts as changed if the request has replaced it with an equal definition. Otherwise a user could
-    submit a foreign app with a guessed password, and would be refused only if the guess was wrong.
+    test guesses of a password in a foreign app. The user would submit the app with the guess, and would be refused only
+    if the guess differed from the stored password.
     """
     require_own(request, find_touched_specs(old, new))
     if (login := get_non_admin_login(request)) and (groups := _find_changed_foreign_groups(login, old, new)):
@@ -290,7 +291,8 @@ def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) ->
 def _find_escalations(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
     """Return a violation for each way in which the new definition would give this user more than their rights.
 
-    The user could become root on a host, use memory without a limit, or run a task that prints another group's secret.
+    Three ways are checked: becoming root on a host, using far more memory than requested, and reading another group's
+    secret through a task.
     """
     return [
         *find_forbidden_privileges(login, new, users),
@@ -302,8 +304,9 @@ def _find_escalations(login: LoginEntry, old: RunSpec | None, new: RunSpec, user
 def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
     """Return a violation for each field that could make this user root, or run a task under a forbidden account.
 
-    `users` has the Unix accounts of tasks. If each group has its own account, a group's tasks must use that account. A
-    login that owns all groups may also use the shared account and `nobody`.
+    `users` says which Unix account the tasks of each app get. The cluster may give each top-level group an account of
+    its own, and the group's tasks must then use that account. A login that owns all groups may also use `nobody`, and
+    the cluster-wide default account (`users.shared`).
     """
     default_account, group_account = users.choose_account(spec.id), users.find_group_account(spec.id)
     if group_account is None:
@@ -319,8 +322,8 @@ def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> l
     before, after = ({group.id: group.dependencies for group in walk(root)} for root in (old, new))
 
     def is_changed(id: str) -> bool:
-        # Creating the own group /shop/web also creates its foreign parent /shop, and that must be allowed. So for such
-        # a parent, being absent counts as the same as having no dependencies.
+        # A user who owns /shop/web must be able to create that group, which also creates the foreign parent /shop. So
+        # for a parent of an own group, "absent" and "present without dependencies" count as equal.
         is_parent = any(is_below(id, own_group) for own_group in login.groups)
         dependencies_if_absent = () if is_parent else None
         return before.get(id, dependencies_if_absent) != after.get(id, dependencies_if_absent)

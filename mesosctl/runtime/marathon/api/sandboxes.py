@@ -1,8 +1,8 @@
 """Reads files in the sandboxes of tasks, so that Marathon's API can serve the tasks' logs.
 
-A sandbox is a task's working directory on its agent, and a `TaskPlace` says where a task runs or ran. mesosctl's own
-master passes file requests on to the agent (`master/agent_files.py`). The master of Apache Mesos does not pass them on,
-so in that case Marathon asks the agent directly. `open_file` hides the difference.
+A sandbox is a task's working directory on its agent, and a `TaskPlace` says where a task runs or ran. The master of
+mesosctl's own Mesos runtime passes file requests on to the agent (`master/agent_files.py`). The master of Apache Mesos
+does not, so with Apache Mesos, Marathon asks the agent directly. `open_file` hides the difference.
 
 Requests carry the credentials of the user who asked for the log, never Marathon's own. The agent can thus decide who
 may read a sandbox.
@@ -97,8 +97,8 @@ class _FileThroughMaster:
     async def read(self, start: int, end: int) -> bytes:
         """Return the bytes from `start` up to `end`.
 
-        This uses `/files/download` with a range. `/files/read` would respond with decoded text, and bytes that are not
-        valid UTF-8 would then shift the offsets.
+        This uses `/files/download` with a range. `/files/read` is unsuitable, because it responds with text in which
+        invalid UTF-8 has been replaced. The length of that text would not match the offsets in the file.
         """
         if start >= end:
             return b""
@@ -204,7 +204,8 @@ def _make_unregistered_agent_error(host: str) -> ApiError:
 
 
 def _make_read_error(host: str, status: int, reason: str) -> ApiError:
-    # Passing on a 401 would make the browser forget its credentials for Marathon.
+    # Report both statuses as 403. If Marathon answered with 401, a browser would forget the user's password for
+    # Marathon.
     if status in (401, 403):
         return ApiError(403, f"Mesos does not let this login read the sandboxes on {host}")
     return ApiError(502, f"Cannot read the log on {host}: {reason or f'status {status}'}")
@@ -249,9 +250,11 @@ async def open_file(
 def list_possible_executor_ids(place: TaskPlace) -> tuple[str, ...]:
     """Return the ids that the task's executor may have.
 
-    They must match the ids that `core/pod_info.py` and `core/task_info.py` give to executors.
+    An app's executor has the task's id, with or without the prefix `marathon-`. This function must agree with
+    `core/pod_info.py` and `core/task_info.py`, which choose the ids.
     """
-    # Only a pod's task has a container name. Its task id ends in the "incarnation", a count of the instance's launches.
+    # Only a pod's task has a container name. A pod's executor is named after the instance and its "incarnation", which
+    # counts the instance's launches. The incarnation is the last part of the task's id.
     if place.container:
         incarnation = place.task_id.rpartition(".")[2]
         return (f"{place.instance}.{incarnation}",)

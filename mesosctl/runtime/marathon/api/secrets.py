@@ -56,8 +56,9 @@ class _SecretUses:
     specs: list[RunSpec] = field(default_factory=list)
     launches: list[SecretLaunch] = field(default_factory=list)
     jobs: set[str] = field(default_factory=set)
-    """The ids of the jobs among `specs`. A job is listed there as an app, so `shop.backup` has the id
-    `/shop/backup`.
+    """The ids of the jobs among `specs`.
+
+    In `specs`, a job has the form of an app. The job `shop.backup` therefore appears with the id `/shop/backup`.
     """
 
 
@@ -153,10 +154,10 @@ class SecretRoutes:
         return sealed
 
     def _seal_rollback(self, request: web.Request, name: str, undone_at: str, uses: _SecretUses) -> SealedSecret:
-        """Return the sealed secret that undoes the change that was made at the time `undone_at`.
+        """Return a sealed secret with the previous value, in order to undo the secret's latest change.
 
-        Raise ApiError unless that was the secret's latest change. Raise UnavailableSecretError if the previous value
-        cannot be decrypted or encrypted again.
+        `undone_at` is the time of the change that the client wants to undo. Raise ApiError if that is not the latest
+        change. Raise UnavailableSecretError if the previous value cannot be decrypted or encrypted again.
         """
         current = self._get_secret(name)
         # If this rollback has already been made, the client has missed the response and is repeating its request.
@@ -192,8 +193,9 @@ class SecretRoutes:
     def _collect_uses(self) -> defaultdict[str, _SecretUses]:
         """Return what uses each secret, by the secret's name: apps, pods, jobs and their current instances.
 
-        An instance of an earlier version of its app counts too, even if the current version no longer uses the secret.
-        If the deployment is cancelled, the app returns to the earlier version and needs the secret again.
+        During a deployment, instances of an app's earlier version may still run. Their secrets count as used, even if
+        the new version does not need them. If the deployment is cancelled, the app returns to the earlier version and
+        needs those secrets again.
         """
         marathon, uses = self._context.marathon, defaultdict[str, _SecretUses](_SecretUses)
         for spec in marathon.specs.values():

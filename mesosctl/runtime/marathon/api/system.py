@@ -94,7 +94,7 @@ class System:
         """
         context, flags = self._context, self._context.flags
         framework_id = context.archive.framework_id if context.core else None
-        # Format the value of `--master` as it is written on the command line.
+        # Format the value of `--master` as text. The flag's type hides the password of a ZooKeeper URL.
         master_flag_text = flags.declarations()["master"].kind.write(flags.master)
         config = {
             "master": master_flag_text,
@@ -119,7 +119,8 @@ class System:
             "features": list(flags.features),
         }
 
-        # Clients outside the cluster need `masterUrl`, because they may not resolve the name in `mesos_leader_ui_url`.
+        # `mesos_leader_ui_url` has the master's host name, which clients outside the cluster may be unable to resolve.
+        # `masterUrl` has the address that Marathon itself uses.
         optional_fields = {"setup": context.setup, "masterUrl": context.master and str(context.master.url.origin())}
         return make_json_response(
             request,
@@ -170,7 +171,8 @@ class System:
             raise ApiError(404, "There is no leader")
 
         backup, restore = _read_file_parameter(request, "backup"), _read_file_parameter(request, "restore")
-        # If `restore` and `backup` are the same file, the next leader will first write it. So it cannot be checked yet.
+        # If `restore` and `backup` name the same file, that file will only be written by the next leader, and cannot be
+        # checked now.
         if restore is not None and restore != backup:
             await _check_backup(restore)
         if backup is not None or restore is not None:

@@ -60,8 +60,8 @@ class Tasks:
         statuses = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
 
-        # Concurrent requests share one response, so the call of `view` may be delayed. It must therefore read
-        # Marathon's state itself. `LazyList` is a lazy list, which is rendered while the response is encoded.
+        # Concurrent requests share one response, so `view` may be called only after a delay. `view` must therefore read
+        # Marathon's state itself. With `LazyList`, each task is rendered only when the encoder reaches it.
         def view() -> object:
             marathon = self._context.marathon
             instances = [
@@ -141,7 +141,7 @@ def _format_app_lines(marathon: Marathon, app: App) -> str:
 def _find_endpoint(instance: Instance, index: int) -> str | None:
     """Return `HOST:PORT` for the task's port with this index, or None if the port has no address.
 
-    If the port is mapped to the host, these are the agent's host name and the host port. Otherwise they are the
+    For a port that is mapped to the host, the result has the agent's host name and the host port. Otherwise it has the
     container's own address and port.
     """
     task, agent = instance.task, instance.agent

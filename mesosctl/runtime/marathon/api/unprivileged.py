@@ -1,12 +1,12 @@
 """Finds the fields of an app or a pod that would let its author become root on a host.
 
 `rights.py` applies these rules to users who are not admins. The rules are an allowlist. `_ALLOWED_FIELDS` lists the
-fields that such a user may set, and every other field must keep its default. So a new field of the model needs an admin
-until it is listed here. Some allowed fields are harmless only with certain values, and `_PrivilegeReview` checks those
-values.
+fields that such a user may set, and every other field must keep its default. So when a field is added to the
+definitions, only admins can set it until it is listed here. Some allowed fields are harmless only with certain values,
+and `_PrivilegeReview` checks those values.
 
-Root inside a Docker container is harmless only if the container shares nothing with the host. So if a container's
-processes can be root, it may not use the host's network, persistent volumes or fetched files.
+Root inside a Docker container is harmless only if the container shares nothing with the host. So a container whose
+processes can be root may not use the host's network, persistent volumes or fetched files.
 
 The module also limits how much more memory a task may use than it requests.
 """
@@ -34,7 +34,8 @@ _DANGEROUS_VARIABLE = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PY
 _HARMLESS_NETWORK = re.compile(r"(?!host$|[0-9a-f]+$)[\w.-]+")
 """Matches a plain network name.
 
-It excludes `host`, `container:NAME` and hexadecimal ids, because each could select the host's network.
+The pattern excludes `host`, `container:NAME` and hexadecimal ids, because Docker could resolve each of these to the
+host's network.
 """
 _REMOTE_SCHEMES = ("http://", "https://", "ftp://")
 _NEEDS_ADMIN = "needs an admin"
@@ -110,19 +111,19 @@ def find_privileged_fields(
 
 
 def can_be_kept_from_root(spec: app.App) -> bool:
-    """Return whether the agents are able to run the app's container as another user, in order to avoid root.
+    """Return whether the agents could give the app's container a user other than root.
 
-    That works only for a Docker app that neither uses the host's network nor fetches files. On the host's network, the
-    container's user id would also identify it to the host's services. Fetched files are downloaded under an account of
-    the host, and not under the container's user.
+    An agent can do that only for a Docker app that neither uses the host's network nor fetches files. On the host's
+    network, services of the host would see the container's user id, and could mistake it for a local account. Fetched
+    files belong to an account of the host, and not to the container's user.
     """
     return spec.container is not None and spec.container.type == "DOCKER" and spec.network != "host" and not spec.fetch
 
 
 class _MemoryLimit(NamedTuple):
-    """How much memory a task requests, and the most that it could use, both in MB.
+    """How much memory a task requests, and the most that it could use (`ceiling`), both in MB.
 
-    `field` is the path of the field that sets this ceiling.
+    `field` is the path of the field that sets the ceiling.
     """
 
     field: str
@@ -168,6 +169,7 @@ class _PrivilegeReview:
 
     def __init__(self, spec: RunSpec, task_user: str | None, accounts: Sequence[str | None]) -> None:
         self._spec = spec
+        # Root is never an allowed account, not even if it is the default.
         self._task_user = None if task_user == "root" else task_user
         self._accounts = dict.fromkeys(name for name in accounts if name and name != "root")
 
@@ -228,8 +230,9 @@ class _PrivilegeReview:
             yield "networks", f"the host's network {_NEEDS_CONFINEMENT}; or use container/bridge"
 
     def _check_pod(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
-        # If a container has no user of its own, it inherits the pod's user, and `_check_pod_container` checks that.
-        # Checking it here too would report it twice.
+        # A container without a user of its own inherits the pod's user, and `_check_pod_container` then checks that
+        # user. So check the pod's user here only if no container inherits it. Otherwise the problem would be reported
+        # twice.
         if spec.user and all(container.user for container in spec.containers):
             yield from self._check_user(spec.user)
         yield from _check_variables("environment", spec.environment)

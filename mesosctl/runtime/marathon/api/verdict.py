@@ -126,8 +126,8 @@ class VerdictRoutes:
     def _describe_cluster_services(self) -> ClusterServices:
         """Return what the review must know about the cluster.
 
-        That is the settings of its ingress (load balancer), whether it serves DNS names, and whether it runs Apache
-        Mesos.
+        The result has the settings of the ingress (the load balancer). It also says whether the cluster serves DNS
+        names, and whether it runs Apache Mesos.
         """
         marathon = self._context.marathon
         # Until an ingress has reported its settings, the defaults are assumed.
