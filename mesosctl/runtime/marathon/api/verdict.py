@@ -115,8 +115,8 @@ class VerdictRoutes:
         marathon, hosts = self._context.marathon, set()
         for instance in marathon.instances(app_id):
             is_lost = instance.condition.unreachable or marathon.agents.is_absent(instance)
-            is_awaited = is_lost and instance.app.unreachableStrategy == "disabled"
-            if is_awaited and instance.agent and instance.reservation is None:
+            is_never_replaced = is_lost and instance.app.unreachableStrategy == "disabled"
+            if is_never_replaced and instance.agent and instance.reservation is None:
                 hosts.add(instance.agent.host)
         return hosts
 
