@@ -1,7 +1,8 @@
 """The Mesos master's in-memory records of frameworks, tasks, executors, agents and offers.
 
-`state.State` holds them, and the other modules of the master change them. Ids are plain strings here, and times are in
-seconds since the epoch unless stated otherwise. A *stream* is the id of the open connection to a scheduler or an agent.
+`state.State` holds these records, and the other modules of the master change them. Ids are plain strings here, and
+times are in seconds since the epoch unless stated otherwise. A *stream* is the id of the open connection to a scheduler
+or an agent.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ Capability = FrameworkInfo.Capability.Type
 
 NOTHING = Resources()
 REMEMBERED_ACKNOWLEDGEMENTS = 1024
-"""How many acknowledgements are remembered for each agent."""
+"""How many acknowledgements of status updates the master remembers for each agent."""
 
 
 def resources_of(resources: tuple[Resource, ...]) -> Resources:
@@ -48,10 +49,11 @@ _convert_cached = lru_cache(maxsize=4096)(Resources.from_messages)
 
 
 class MasterTask(Struct, eq=False, gc=False):
-    """A task that was sent to an agent. Its `executor_id` is None if it runs under the built-in command executor.
+    """A task that was sent to an agent. `executor_id` is None if the task runs under the built-in command executor.
 
     There may be hundreds of thousands of tasks, so `gc=False` tells Python's garbage collector to ignore these objects.
-    The same is done for their statuses. This is safe because neither is ever part of a reference cycle.
+    `TaskStatus` has the same setting. This is safe because neither a task nor a status is ever part of a reference
+    cycle.
     """
 
     info: TaskInfo
@@ -62,11 +64,11 @@ class MasterTask(Struct, eq=False, gc=False):
     state: TaskState = TaskState.TASK_STAGING
     """The newest state that the agent has reported. The framework may not have been told about it yet."""
     statuses: tuple[TaskStatus, ...] = ()
-    """The statuses that were sent to the framework. If consecutive statuses have the same state, only the last is
+    """The statuses that were sent to the framework. Of consecutive statuses with the same state, only the last is
     kept.
     """
     told: TaskStatus | None = None
-    """The status that the framework was last told about. None until the first status has been sent."""
+    """The last status that was sent to the framework. None until the first status has been sent."""
 
     @property
     def id(self) -> str:
@@ -125,7 +127,8 @@ class PendingInverseOffer:
 class Framework:
     """A scheduler, such as Marathon, with its tasks, executors and offers.
 
-    The master keeps it while it is subscribed, is within its failover timeout, or has tasks on agents.
+    The master keeps a framework while the scheduler is subscribed, and after a disconnection until the framework's
+    failover timeout ends. A new master also recreates the frameworks whose tasks the agents report.
     """
 
     info: FrameworkInfo
@@ -134,7 +137,7 @@ class Framework:
     max_completed: int
     max_unreachable: int
     stream: str | None = None
-    """The stream of the scheduler. None while it is disconnected."""
+    """The stream of the scheduler, or None while the scheduler is disconnected."""
     pid: str | None = None
     """The address of the scheduler that subscribed last, if it uses the old libmesos driver instead of HTTP."""
     aborted: bool = False
@@ -146,20 +149,22 @@ class Framework:
     unregistered: float = 0.0
     """When the framework was removed, or 0 if it has not been."""
     suppressed: set[str] = field(default_factory=set)
-    """The roles for which it has asked not to get offers."""
+    """The roles for which the framework has asked not to get offers."""
     offer_constraints: OfferConstraints = field(default_factory=OfferConstraints)
     tasks: dict[str, MasterTask] = field(default_factory=dict)
     unreachable: dict[str, MasterTask] = field(default_factory=dict)
-    """Its tasks on unreachable agents, by task id. There are at most `max_unreachable`."""
+    """The framework's tasks on unreachable agents, by task id. There are at most `max_unreachable`."""
     completed: deque[MasterTask] = field(init=False)
-    """Its history: the last `max_completed` tasks that have ended."""
+    """The framework's history: the last `max_completed` tasks that have ended."""
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)
-    """Its executors, by agent id and executor id."""
+    """The framework's executors, by agent id and executor id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
     used: Resources = field(default_factory=Resources)
     counters: Counter[tuple[str, str | None]] = field(default_factory=Counter)
-    """Counts for the metrics. The keys are ("calls", type), ("events", type), ("operations", type), ("terminal", task
-    state) and ("offers", outcome), where the outcome is "sent", "accepted", "declined" or "rescinded".
+    """Counts for the metrics, such as how many offers the framework has declined.
+
+    The keys are `("calls", type)`, `("events", type)`, `("operations", type)`, `("terminal", task state)` and
+    `("offers", outcome)`. The outcome is "sent", "accepted", "declined" or "rescinded".
     """
     heartbeat: Timer | None = None
     failover: Timer | None = None
@@ -184,7 +189,7 @@ class Framework:
 
     @property
     def active(self) -> bool:
-        """Whether it gets offers."""
+        """Whether the framework gets offers."""
         return self.connected and not self.aborted
 
     @property
@@ -207,7 +212,7 @@ class Framework:
         self.completed.append(task)
 
     def add_completed_tasks(self, tasks: Iterable[MasterTask]) -> None:
-        """Add to the history the tasks that ended before this master began to lead. Only the newest tasks are kept."""
+        """Add tasks to the history that ended before this master became the leader. Only the newest tasks are kept."""
         known_keys = {(task.agent_id, task.id) for task in self.completed}
         new_tasks = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known_keys]
         if new_tasks:
@@ -239,7 +244,7 @@ class Restriction(Struct, frozen=True):
 
 @dataclass(eq=False)
 class RegisteredAgent:
-    """An agent that has registered with this master or an earlier one. It may be disconnected for a while."""
+    """An agent that has registered with this master or an earlier leader. The agent may be disconnected."""
 
     id: str
     info: AgentInfo
@@ -249,10 +254,11 @@ class RegisteredAgent:
     registered: float
     """When the agent first registered."""
     order: tuple[int, int] = (0, 0)
-    """The sequence number of the agent's newest registration: (start of the agent, attempt to register).
+    """The sequence number of the agent's newest registration.
 
-    For example, (3, 2) is the second attempt after the agent's third start. The master compares these numbers to
-    recognize an older registration that arrives late.
+    The pair counts the starts of the agent process, and the attempts to register since that start. For example, (3, 2)
+    is the second attempt after the third start. The master compares these numbers to recognize an older registration
+    that arrives late.
     """
     capabilities: tuple[AgentInfo.Capability, ...] = ()
     stream: str | None = None
@@ -261,9 +267,9 @@ class RegisteredAgent:
     checkpointed: tuple[Resource, ...] = ()
     """The dynamic reservations and persistent volumes that the agent must store on its disk."""
     tasks: dict[tuple[str, str], MasterTask] = field(default_factory=dict)
-    """Its tasks, by framework id and task id."""
+    """The agent's tasks, by framework id and task id."""
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)
-    """Its executors, by framework id and executor id."""
+    """The agent's executors, by framework id and executor id."""
     used: dict[str, Resources] = field(default_factory=dict)
     """The resources in use, by framework id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
@@ -277,7 +283,7 @@ class RegisteredAgent:
     restriction: Restriction | None = None
     """Set while an operator has deactivated or drained the agent."""
     drain_started: float | None = None
-    """When its draining began, as far as this master knows."""
+    """When the draining of the agent began, as far as this master knows."""
     acknowledged: dict[bytes, None] = field(default_factory=dict)
     """An ordered set of the uuids of the latest status updates that frameworks have acknowledged.
 
@@ -288,10 +294,10 @@ class RegisteredAgent:
     ponged: bool = True
     """Whether the agent has answered the latest ping."""
     answers_probes: bool = False
-    """Whether the leading master's TCP probes reach the agent's port.
+    """Whether the master's test connections ("probes") reach the agent's port.
 
-    If so, no firewall drops the probes. The master can then conclude from unanswered probes that the host is lost (see
-    `host_watch.py`).
+    If so, no firewall drops the probes. When probes later go unanswered, the master can conclude that the host is lost
+    (see `host_watch.py`).
     """
 
     @property
@@ -304,7 +310,7 @@ class RegisteredAgent:
 
     @property
     def active(self) -> bool:
-        """Whether its resources may be offered."""
+        """Whether the agent's resources may be offered."""
         return self.connected and self.restriction is None
 
     @property
@@ -313,7 +319,7 @@ class RegisteredAgent:
 
     @property
     def machine(self) -> tuple[str, str]:
-        """The key of its machine in the maintenance schedule: the host name in lower case, and the IP address."""
+        """The key of the agent's host in the maintenance schedule: the host name in lower case, and the IP address."""
         return self.info.hostname.lower(), self.ip
 
     def __str__(self) -> str:
@@ -321,9 +327,7 @@ class RegisteredAgent:
         return f"{self.id} at {self.pid} ({self.info.hostname})"
 
     def update_from_registration(self, agent: RegisteredAgent) -> None:
-        """Copy the data of a newer registration of this agent. The tasks are not copied: `AgentReconciler` merges
-        them.
-        """
+        """Copy the data of a newer registration of this agent, except for the tasks, which `AgentReconciler` merges."""
         self.info = agent.info
         self.ip = agent.ip
         self.version = agent.version

@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 MAX_NAME_BYTES = 1024
 """The size limit for the name of a record, such as a role or an agent's id.
 
-ZooKeeper must be able to list hundreds of names in one message of 1 MB.
+The limit lets ZooKeeper list hundreds of names within its message limit of 1 MB.
 """
 
 Done = Callable[[], object]
@@ -46,8 +46,8 @@ Done = Callable[[], object]
 class RecordKind(Generic[T]):
     """A kind of record, such as the weights of roles.
 
-    `name` is part of the stored keys, so it must never change. A field that is added to `type` needs a default, so that
-    records without the field can still be read.
+    `name` is part of the stored keys, so it must never change. `type` is the struct of the records. A new field of that
+    struct needs a default, so that older records without the field can still be read.
     """
 
     name: str
@@ -83,8 +83,8 @@ class Registrar:
     def read_recovered(self, kind: RecordKind[T]) -> dict[str, T]:
         """Return the records of one kind that earlier masters stored, by name.
 
-        A record that cannot be decoded is skipped and listed in `unreadable`. It stays in the registry until a record
-        of the same name is written.
+        A record that cannot be decoded is skipped and listed in `unreadable`. The damaged record stays in the registry
+        until a record of the same name is written.
         """
         decode = msgspec.json.Decoder(kind.type).decode
         records = {}
@@ -131,7 +131,7 @@ class Registrar:
 
     @property
     def queued(self) -> int:
-        """The number of changes that are waiting for the write under way to finish."""
+        """The number of changes that are waiting because another batch is being written."""
         return len(self._queued_changes)
 
     @property
@@ -143,7 +143,7 @@ class Registrar:
         """Call the callbacks of the batch that has just become durable, and then write the next batch.
 
         The callbacks can take long: after a failover, one batch may register all agents of a cluster with their tasks.
-        So `each_in_turn` lets the event loop do other work between the callbacks if necessary.
+        So `each_in_turn` calls them one by one, and lets the event loop do other work in between if necessary.
         """
         assert self._batch_callbacks is not None
         each_in_turn(self._clock, lambda done: done(), [*self._batch_callbacks, self._finish_batch])
@@ -169,7 +169,7 @@ class Record(NamedTuple):
 
 
 class RegistryChange(NamedTuple):
-    """A valid change by an operator: the records to write, and what to do once they are durable."""
+    """An operator's request that has passed its checks: the records to write, and what to do once they are durable."""
 
     records: tuple[Record, ...]
     take_effect: Callable[[], None]
@@ -192,7 +192,7 @@ def commit(change: RegistryChange, registrar: Registrar, done: Callable[[], None
         on_stored()
         return
 
-    # Changes become durable in order, so the callback of the last record covers them all.
+    # Records become durable in order. So when the last record's callback runs, all the records are durable.
     *earlier, last = change.records
     for record in earlier:
         registrar.put(*record)

@@ -63,10 +63,11 @@ class Reservations:
     def _rescind_offers_containing(self, agent: RegisteredAgent, needed: Resources) -> None:
         """Rescind the agent's offers that contain some of the `needed` resources.
 
-        The default `Filters()` makes the allocator wait a few seconds before it offers the same resources to the same
-        framework again.
+        Each offer is rescinded with the default `Filters()`. This keeps the allocator from offering the same resources
+        to the same framework again for a few seconds.
         """
         for offer in [*agent.offers.values()]:
+            # If subtracting an offer changes `needed`, the offer contains some of the needed resources.
             still_needed = needed - offer.resources.to_unallocated()
             if still_needed != needed:
                 needed = still_needed
@@ -81,11 +82,14 @@ def convert_agent_resources(state: State, agent: RegisteredAgent, resource_conve
     old_total = agent.total
     agent.total = apply_conversions(old_total, (conversion.to_unallocated() for conversion in resource_conversions))
 
+    # A MOUNT disk is a whole file system that holds at most one volume. Find the MOUNT disks that had a volume before
+    # the conversions, and have none now.
     if emptied_disks := find_mount_disks_with_volumes(old_total) - find_mount_disks_with_volumes(agent.total):
         # A volume was destroyed on each of these disks, but the agent may not have erased its data yet. So do not offer
         # the disks for now. The agent's next answer to a ping reports which disks still hold data.
         withheld = state.allocator.withheld(agent.id)
         state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied_disks))
 
+    # "Checkpointed" resources are the reservations and volumes that the agent keeps on its disk across restarts.
     agent.checkpointed = agent.total.select_checkpointed().to_messages(Form.REFINED)
     state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))

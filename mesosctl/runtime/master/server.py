@@ -63,7 +63,7 @@ STREAM_ID_HEADER = "Mesos-Stream-Id"
 MAX_RECORD_BYTES = 128 * 2**20
 """The size limit for a message from an agent.
 
-It is large because a registration lists all the agent's current and past tasks.
+The limit is large because a registration lists all the agent's current and past tasks.
 """
 
 
@@ -83,12 +83,13 @@ class Server:
     def __init__(self, options: MasterOptions, storage: Storage | None = None) -> None:
         """Create the server and its core.
 
-        `storage` holds the registry, the master's durable records. With None, they are kept only in memory.
+        `storage` holds the registry, the master's durable records. If `storage` is None, the records are kept only in
+        memory.
         """
         self.master = Master(options, LoopClock(), self._carry_out)
         self.storage = storage or MemoryStorage()
         self.guard: Callable[[], None] = lambda: None
-        """Exits the process if this master has lost the leadership. Called before any message is sent.
+        """A callback that exits the process if this master has lost the leadership. It runs before any message is sent.
 
         The default does nothing. `program.py` installs the real check.
         """
@@ -158,7 +159,8 @@ class Server:
             framework = self.master.find_framework_for_call(call, stream_id)
             check_principal(framework.info, principal)
             status = self.master.handle_call(framework, call)
-            # Yield once, so that the messages to agents that the call caused are sent before the response.
+            # Let the event loop run once. The call may have queued messages to agents, and these should be sent before
+            # the response.
             await asyncio.sleep(0)
             return empty_response(status)
 
@@ -182,7 +184,7 @@ class Server:
     async def handle_agent_connection(self, request: web.Request) -> web.StreamResponse:
         """Serve an agent's connection until it ends.
 
-        The request's body is a stream of the agent's messages, the first of which must be its registration. The
+        The request's body is a stream of the agent's messages, and must begin with the agent's registration. The
         response is the stream of the master's messages to the agent.
         """
         messages = self._read_agent_messages(request)
@@ -216,15 +218,15 @@ class Server:
     def _authorize_agent(self, permit: Permit, agent: AgentInfo, peer: str | None) -> None:
         """Raise Refusal (403) unless the request's credentials allow this agent to register.
 
-        `permit` tells what the credentials allow. They must allow the agent's static reservations. Credentials that
-        were issued for one host are valid only for an agent with that host's name. `peer` is the address from which the
-        agent connects.
+        `permit` tells what the credentials allow. The credentials must also allow reserving resources for the roles of
+        the agent's static reservations. Credentials that were issued for one host are valid only for an agent with that
+        host's name. `peer` is the address from which the agent connects.
         """
         permit.require("register_agents")
         permit.require("reserve_resources", collect_reserved_roles(agent.resources))
         if permit.login and permit.login.host:
-            # If the master knows this agent id, also check the host name that it has stored for the id. Otherwise a
-            # host could take over another agent's tasks by sending that agent's id.
+            # If the master knows this agent id, also check the host name that is stored for the id. Otherwise a host
+            # could take over another agent's tasks by sending that agent's id.
             known_agent = self.master.find_known_agent(agent.id.value) if agent.id else None
             if known_agent and peer == known_agent.ip and not ip_address(known_agent.ip).is_loopback:
                 # The agent connects from its old address, so it is the same machine. The machine may have been renamed,
@@ -296,8 +298,8 @@ class Server:
             case Abort(reason):
                 abort(reason)
             case Persist(changes):
-                # All later writes wait for this write. So the master must exit if the task fails, which
-                # `start_essential` ensures.
+                # All later writes wait for this write, so a silent failure would block the master forever.
+                # `start_essential` makes the master exit if the task fails.
                 start_essential(self._persist(changes))
 
     async def _probe(self, probe: ProbeHost) -> None:

@@ -1,7 +1,8 @@
 """The state that all parts of the Mesos master share: its records, its clock, and the means to send messages.
 
-Sending does no I/O. It emits an action, which `server.py` carries out. A *stream* is the id of the open connection to a
-scheduler or an agent. The *registry* is the master's durable storage.
+The methods that send a message do no I/O. They pass an action to the callback `emit`, and `server.py` carries the
+action out. A *stream* is the id of the open connection to a scheduler or an agent. The *registry* is the master's
+durable storage. An *allocation* is one run of the allocator, which decides what to offer to each framework.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class MasterTimings:
     def __init__(self) -> None:
         self.allocation = Timings()
         self.allocation_latency = Timings()
-        """The time from the first request for an allocation to its start."""
+        """The time from the first request for an allocation until the allocation starts."""
         self.fetch = Timings()
         """The time to read the registry."""
         self.store = Timings()
@@ -67,8 +68,8 @@ class State:
         self.completed: dict[str, Framework] = {}
         """The most recently removed frameworks."""
         self.histories: dict[str, deque[MasterTask]] = {}
-        """Completed tasks that agents have reported, by framework id. Only for frameworks that this master does not
-        know yet.
+        """The ended tasks that agents have reported for frameworks that this master does not know yet, by framework
+        id.
         """
 
         self.agents: dict[str, RegisteredAgent] = {}
@@ -79,7 +80,7 @@ class State:
         """The agents that are in the registry from an earlier master, but have not registered with this master yet."""
         self.unreachable: dict[str, UnreachableAgent] = {}
         self.gone: dict[str, float] = {}
-        """The agents that will never come back under their id, with the time at which they were marked gone."""
+        """The ids of the agents that an operator has declared gone forever, each with the time of that declaration."""
 
         self.offers: dict[str, MasterOffer] = {}
         self.counters: Counter[str] = Counter()
@@ -114,7 +115,10 @@ class State:
         return Permit(self.options.acls, framework.principal)
 
     def new_framework_id(self) -> str:
-        """Return an unused framework id. Schedulers may choose ids of the same form, so ids in use are skipped."""
+        """Return an unused framework id.
+
+        A scheduler may bring its own id, which could have the same form. So ids that are in use are skipped.
+        """
         while True:
             framework_id = f"{self.options.info.id}-{self._take_next_number('framework'):04d}"
             if framework_id not in self.frameworks and framework_id not in self.completed:
@@ -166,9 +170,10 @@ class State:
         reason: TaskStatus.Reason,
         message: str,
     ) -> TaskStatus:
-        """Create a task status that originates in the master. Unlike an agent's status, it needs no acknowledgement.
+        """Create a task status that originates in the master.
 
-        If the framework does not understand `state`, the status has TASK_LOST instead.
+        Unlike a status from an agent, this status needs no acknowledgement. If the framework does not understand
+        `state`, the status has TASK_LOST instead.
         """
         return TaskStatus(
             task_id=TaskID(task_id),

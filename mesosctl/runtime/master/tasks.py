@@ -1,11 +1,11 @@
 """Keeps the Mesos master's records of tasks and executors, and relays messages between agents and schedulers.
 
 An agent repeats each status update of a task until the scheduler has acknowledged the update. The master forwards both
-the update and the acknowledgement, and records the task's state on the way. `MasterTask.told` is the status that the
-scheduler was last told about.
+the update and the acknowledgement, and records the task's state as it does so. `MasterTask.told` is the last status
+that was sent to the scheduler.
 
-A task's resources are freed as soon as the task ends. But the task moves to its framework's completed tasks only when
-the scheduler has acknowledged the final status.
+A task's resources are freed as soon as the task ends: they are given back to the allocator, which decides what to
+offer. But the task moves to its framework's completed tasks only when the scheduler has acknowledged the final status.
 """
 
 from __future__ import annotations
@@ -52,9 +52,7 @@ class MasterTasks:
             self._state.allocator.recover_resources(framework.id, agent.id, task.resources)
 
     def mark_completed(self, task: MasterTask) -> None:
-        """Move a task to its framework's completed tasks. Call this once the scheduler knows that the task has
-        ended.
-        """
+        """Move a task to its framework's completed tasks. Call this once the scheduler knows of the task's end."""
         agent = self._state.agents[task.agent_id]
         agent.tasks.pop((task.framework_id, task.id), None)
         agent.killed.discard((task.framework_id, task.id))
@@ -63,8 +61,8 @@ class MasterTasks:
     def remove_executor(self, executor: MasterExecutor, *, recover: bool = True) -> None:
         """Forget an executor and free its resources.
 
-        `recover` gives the resources back to the allocator. Pass False if the executor's agent has already been removed
-        from the allocator.
+        With `recover`, the resources are given back to the allocator. Pass False if the allocator does not currently
+        know the executor's agent.
         """
         framework, agent = self._state.frameworks[executor.framework_id], self._state.agents[executor.agent_id]
         framework.executors.pop((agent.id, executor.id), None)
@@ -97,13 +95,13 @@ class MasterTasks:
             self.record_status(task, status, latest)
 
     def record_status(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
-        """Record a task's status, and free its resources if it has just ended or become unreachable.
+        """Record a task's status, and free the task's resources if it has just ended or become unreachable.
 
         `status` was just sent to the scheduler. `latest` is the task's newest status on the agent. The two can differ,
         because an agent holds back each update until the previous update is acknowledged.
 
-        `recover` gives the resources back to the allocator. Pass False if the task's agent has already been removed
-        from the allocator.
+        With `recover`, the resources are given back to the allocator. Pass False if the allocator does not currently
+        know the task's agent.
         """
         was_running = not task.ended
         previous_state = task.state
@@ -135,9 +133,9 @@ class MasterTasks:
 
     def forward_executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
         """Forward an executor's message to its scheduler."""
-        # This executor id is reserved: the master sends messages under it to tell schedulers that an agent's host name
-        # or zone has changed. Drop an agent's message with this id. Otherwise the agent could announce a host name that
-        # its credentials do not allow.
+        # This executor id is reserved. The master itself uses the id for messages that tell schedulers of an agent's
+        # new host name or zone. Drop an agent's message with this id. Otherwise the agent could announce a host name
+        # that its credentials do not allow.
         if message.executor_id == agent_news.EXECUTOR_ID:
             return
 
@@ -153,7 +151,7 @@ class MasterTasks:
         """Forward a scheduler's acknowledgement of a status update to the agent.
 
         A disconnected agent misses the acknowledgement, and repeats the update later. So the master remembers the
-        acknowledgement, and can then send it again.
+        acknowledgement, in order to answer the repeated update itself.
         """
         agent = self._state.agents.get(call.agent_id.value)
         self._count_message("status_update_acknowledgement", is_valid=agent is not None)
@@ -166,7 +164,9 @@ class MasterTasks:
     def _forward_acknowledgement(
         self, framework: Framework, agent: RegisteredAgent, task_id: TaskID, uuid: bytes
     ) -> None:
-        """Send an acknowledgement to the agent. If it is for the task's final status, list the task as completed."""
+        """Send an acknowledgement to the agent. If the task's final status is acknowledged, list the task as
+        completed.
+        """
         task = agent.tasks.get((framework.id, task_id.value))
         if task and task.told:
             acknowledges_end = task.told.state in TERMINAL and task.told.uuid == uuid
@@ -204,10 +204,11 @@ class MasterTasks:
 
 
 def _adjust_for_draining(status: TaskStatus, framework: Framework, agent: RegisteredAgent) -> TaskStatus:
-    """Return the status to send to the scheduler. It is changed only if the agent is being drained of its tasks.
+    """Return the status to send to the scheduler, which differs from `status` only on a draining agent.
 
-    TASK_KILLING and TASK_KILLED then get the reason REASON_AGENT_DRAINING. If the agent will be marked gone after the
-    drain, TASK_KILLED also becomes TASK_GONE_BY_OPERATOR for frameworks that understand that state.
+    An operator *drains* an agent to have all its tasks killed. TASK_KILLING and TASK_KILLED then get the reason
+    REASON_AGENT_DRAINING. If the agent will be marked gone after the drain, TASK_KILLED also becomes
+    TASK_GONE_BY_OPERATOR for frameworks that understand that state.
     """
     if agent.drain is None or status.state not in (TaskState.TASK_KILLING, TaskState.TASK_KILLED):
         return status

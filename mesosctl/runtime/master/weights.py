@@ -1,7 +1,8 @@
 """Checks and stores the weights that operators give to roles in the Mesos master.
 
-The cluster's resources are shared among roles. A role with weight 2 gets twice as much as one with the default weight
-of 1. The weights are kept in the registry, the master's durable storage, and the allocator applies them.
+The cluster's resources are shared among roles. A role with weight 2 gets twice as much as a role with the default
+weight of 1. The weights are kept in the registry, the master's durable storage. The allocator applies the weights when
+it decides what to offer.
 """
 
 from __future__ import annotations
@@ -51,8 +52,8 @@ class Weights:
                 raise Refusal(400, f"{_ERROR_PREFIX} for role '{role}': {problem}")
             new_weights[role] = info.weight
 
-        # The next leading master ignores the flag `--weights` once the registry has any weight. So the first change
-        # also stores the flag's weights, which would otherwise be lost.
+        # A master uses the flag `--weights` only while the registry has no weights (see `recover`). So the first change
+        # also stores the flag's weights. Otherwise they would be lost when the next master takes over.
         weights_to_store = self._unstored_weights | new_weights
 
         def take_effect() -> None:
