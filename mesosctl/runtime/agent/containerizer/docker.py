@@ -4,8 +4,8 @@ The agent pulls the image, and collects the container's settings. It passes thes
 host (`mesosctl.runtime.executor.docker`), which creates and watches the container. As in Apache Mesos, the container
 therefore keeps running while the agent is down.
 
-Containers are named `mesos-<container id>`. They are removed only some time after they have ended, so that they can be
-inspected. `base.Containerizer` describes the public methods.
+Containers are named `mesos-<container id>`. A container is removed only some time after it has ended, so that operators
+can inspect it. `base.Containerizer` describes the public methods.
 """
 
 from __future__ import annotations
@@ -143,8 +143,8 @@ class DockerContainerizer:
         try:
             await self._launch(executor, environment)
         except LaunchError:
-            # If the engine has stopped meanwhile, for example during the pull, raise that error instead. The task is
-            # then not blamed for the failure.
+            # The engine may have stopped meanwhile, for example during the pull. In that case, report that Docker is
+            # down instead, so that the task is not blamed for the failure.
             await self.watch.require_engine()
             raise
 
@@ -164,8 +164,9 @@ class DockerContainerizer:
             if self._flags.enforce_container_cpus:
                 settings = msgspec.structs.replace(settings, shared_group=await self._find_shared_group())
 
-            # These calls build the request that will create the container, and raise an error if the task is invalid.
-            # The request itself is dropped. This way an invalid task fails before its image is pulled.
+            # Validate the task by building the request that will later create the container. These calls raise an error
+            # if the task is invalid, and their result is not used. This way an invalid task fails before its image is
+            # pulled.
             if executor.is_command:
                 build_task_request(settings, next(executor.tasks()).info)
             else:
@@ -215,10 +216,10 @@ class DockerContainerizer:
         )
 
     def _make_agent_variables(self, executor: ExecutorRecord) -> dict[str, str]:
-        """Return the environment variables that the agent adds to those of the container's command.
+        """Return the environment variables that the agent adds to the variables of the container's command.
 
-        These are the variables from the flag `executor_environment_variables`, and the variables for the HTTP proxy. A
-        proxy variable is left out if the command or the flag sets it already.
+        The agent adds the variables from the flag `executor_environment_variables`, and the variables for the HTTP
+        proxy. A proxy variable is left out if the command or the flag sets it already.
         """
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
@@ -248,14 +249,16 @@ class DockerContainerizer:
         app's author is not trusted with root on the hosts (see `container_rights.py`). The mark names a preferred user.
         The agent uses that user if it is safe, and writes its choice into the settings.
 
-        Nothing is done if the agent is not root. Nothing is done either for an ordinary container without volumes,
-        unless its command names a user that the host does not know.
+        This work needs an agent that runs as root. It is done only for a container that is "never root", has persistent
+        volumes, or has a command whose user does not exist on the host.
         """
         docker, command = get_docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
         # `preferred_user` is None unless the container is "never root". An empty string asks for the image's default
         # user.
         preferred_user = find_preferred_user((parameter.key, parameter.value) for parameter in docker.parameters)
+        # On the host's network, the host's services can identify a process by its uid. So a container on that network
+        # may not choose its uid.
         if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
             # On the host's network, the host's services can identify a process by its uid. So the task may not choose
             # its uid.
@@ -281,8 +284,8 @@ class DockerContainerizer:
         if ids.uid != ROOT.uid:
             os.chown(executor.directory, *ids)
         await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), [ids])
-        # `--close_volumes` locks other accounts out of the volumes, but an image that starts as root may switch to such
-        # an account.
+        # `--close_volumes` lets only a volume's owner into the volume, which here is root. But an image that starts as
+        # root may later switch to one of its own accounts, and that account needs access too.
         if self._flags.close_volumes and ids.uid == ROOT.uid:
             _grant_access_to_image_accounts(accounts, volumes)
         return settings
@@ -312,7 +315,7 @@ class DockerContainerizer:
         return msgspec.structs.replace(settings, log_driver=driver, log_options=options)
 
     async def _find_shared_group(self) -> SharedCgroup | None:
-        """Return the systemd slice for tasks as a container's parent cgroup, or None if the engine uses no cgroups.
+        """Return the parent cgroup that puts a container into `_slice`, or None if the engine uses no cgroups.
 
         The engine's two cgroup drivers expect the name of the parent in different forms.
         """
@@ -336,7 +339,7 @@ class DockerContainerizer:
         if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
         async with self._pull_slots.take_slot(owner):
-            # Another task of the same owner may have pulled the image while this one waited for a slot.
+            # Another task of the same owner may have pulled the image while this task waited for a slot.
             if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
                 await self._pull(docker, executor)
 
@@ -407,7 +410,7 @@ class DockerContainerizer:
 
     async def _update(self, name: str, held: AllocatedResources) -> None:
         """Set the CPU and memory limits of a running container."""
-        # The lock makes the updates reach the engine in order, so that old limits cannot overwrite newer ones.
+        # The lock makes the updates reach the engine in order, so that old limits cannot overwrite newer limits.
         async with self._updating:
             if (details := await self.engine.inspect(name)) is None:
                 return
@@ -494,8 +497,8 @@ class DockerContainerizer:
     async def _kill_container(self, name: str) -> None:
         """Kill a container, and wait at most a few seconds until it has stopped.
 
-        A container that was created but never started is removed instead. Such a container remains if the executor
-        process was killed between these two steps.
+        A container that was created but never started is removed instead. That happens if the executor process was
+        killed after creating the container and before starting it.
         """
         for _ in range(_CLEAN_UP_TRIES):
             inspection = await self.engine.inspect(name)
@@ -561,8 +564,8 @@ class DockerContainerizer:
     async def _take_over(self) -> None:
         """Take over the containers that were started before the agent restarted. Raises EngineError.
 
-        Containers that no longer have an executor are cleaned up. The others lose any memory protection that an older
-        release of the agent gave them.
+        Orphans, which are containers that no longer have an executor, are cleaned up. For the other containers, any
+        memory protection that an older release of the agent has set is removed.
         """
         await self._clean_up_orphans()
         if (await self._engine_info()).has_cgroup_v2:
@@ -592,8 +595,8 @@ class DockerContainerizer:
     async def _clean_up_orphans(self) -> None:
         """Clean up each container of this agent that does not belong to a live executor."""
         containers = await self.engine.list_containers_with_label(f"{LABEL_AGENT}={self._flags.work_dir}")
-        # Use the current executors, not those from the agent's start. If the engine was down for long, tasks have
-        # started and ended since then.
+        # Look up the executors now, instead of using the list from the agent's start. If the engine was down for long,
+        # tasks have started and ended since then.
         living = (executor for executor in self._executors() if executor.state is not ExecutorState.TERMINATED)
         container_ids = {executor.container_id for executor in living}
         for container in containers:
@@ -601,8 +604,9 @@ class DockerContainerizer:
                 await self._clean_up_orphan(container)
 
     async def _clean_up_orphan(self, container: ContainerSummary) -> None:
-        """Clean up a container that has no executor. If it is running, it is killed only with
-        `--docker_kill_orphans`.
+        """Clean up a container that has no executor.
+
+        A running container is killed only if the flag `--docker_kill_orphans` is set.
         """
         if container.state == "running":
             # A container without our name prefix cannot be matched to an executor, so it may belong to a running task.
@@ -613,8 +617,8 @@ class DockerContainerizer:
             await self._clean_up(container.name)
 
     async def close(self) -> None:
-        # Stop waiting for the engine. The next agent process will find the affected containers, and clean them up as
-        # orphans.
+        # Stop waiting for the engine. The next agent process will find any container that could not be killed, and
+        # clean it up as an orphan.
         for retry in self._retries:
             retry.cancel()
         # Give pending calls time to finish, such as the kills of an agent that is leaving the cluster for good.
@@ -665,7 +669,8 @@ def _grant_access_to_image_accounts(image: ImageAccounts, volumes: Sequence[Path
         if image.service_uids() and volume.stat().st_uid == ROOT.uid:
             try:
                 grant_read_access(volume, image.service_uids())
-            except OSError as error:  # only a warning, because most images work without this
+            # This is only a warning, because most images work without the access.
+            except OSError as error:
                 log.warning("Only root can open the volume %s: %s", volume, error)
 
 

@@ -1,8 +1,8 @@
-"""Chooses the user of a Docker container that must never run as root.
+"""Chooses the Unix user of a Docker container that must never run as root.
 
-Some users of Marathon's API may deploy apps, but are not trusted with root on the hosts. Marathon marks their
-containers (see `container_rights.py`). Such a task names two users: an unprivileged account of the host, and a
-preferred user for the container. The agent runs the container as the preferred user if that is safe.
+Some clients of Marathon's API may deploy apps, but are not trusted with root on the hosts. Marathon marks the
+containers of their apps (see `container_rights.py`). Such a task names two Unix users: an unprivileged account of the
+host, and a preferred user for the container. The agent runs the container as the preferred user if that is safe.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ def choose_unprivileged_user(
 ) -> ChosenUser:
     """Return the uid and gid of `preferred_user`, or of the image's default user if `preferred_user` is empty.
 
-    If the image's default user is unsafe, the result is `host_account`, the task's account on the host, with a remark.
-    If an explicitly named user is unsafe, LaunchError is raised.
+    If the image's default user is unsafe, the container runs as `host_account` instead, which is the task's account on
+    the host. The result then has a remark. If an explicitly named user is unsafe, LaunchError is raised.
 
-    Root is always unsafe. `setuid_works` is True if the app's author can run setuid programs in tasks outside Docker.
-    In that case, the ids of any other user or group of the host are unsafe too. The container could leave a setuid
-    program with those ids in a volume, and the author could run that program on the host.
+    Root is always unsafe. If `setuid_works` is True, the app's author can run setuid programs in tasks outside Docker.
+    The ids of every other user or group of the host are then unsafe too. The reason is that the container could leave a
+    setuid program with those ids in a volume, and the author could run that program on the host.
     """
     ids = image_accounts.resolve(preferred_user)
     problem = _explain_unsafe_user(ids, host_account, setuid_works=setuid_works)

@@ -61,8 +61,8 @@ _ALWAYS_ACTIVE = {
 }
 """The isolators that are active whether or not `--isolation` lists them.
 
-posix/cpu and posix/mem only measure usage. Each of the others takes effect when a container asks for its feature, such
-as a secret volume.
+posix/cpu and posix/mem only measure usage. The remaining isolators take effect when a container asks for their feature,
+such as a secret volume.
 """
 
 
@@ -75,8 +75,8 @@ def make_isolators(flags: AgentFlags) -> list[Isolator]:
     return [
         RlimitsIsolator(),
         PrivilegesIsolator(flags.confines),
-        # This isolator mounts /etc/resolv.conf for service discovery. It precedes the volumes, so that a volume can
-        # replace that file.
+        # This isolator mounts /etc/resolv.conf for service discovery. It must come before `VolumesIsolator`, so that a
+        # task's volume can replace that file.
         NamesIsolator(),
         VolumesIsolator(SecretFiles(flags.work_dir, flags.runtime_dir)),
         *_make_process_tracker(flags),

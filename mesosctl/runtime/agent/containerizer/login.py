@@ -35,8 +35,8 @@ _TOKEN_USER_NAME = "<token>"
 _HELPER_KEYS = {"credHelpers", "credsStore"}
 """The keys with which a `config.json` names credential helpers.
 
-They help to tell the two file formats apart. A file that has neither these keys nor `auths` is in the older format
-`.dockercfg`, which has the logins at its top level.
+The code uses these keys to recognize the file's format. A file that has neither these keys nor `auths` is in the older
+format `.dockercfg`, which has the logins at its top level.
 """
 _LARGEST_CONFIG_BYTES = 2**20
 DOCKER_HUB = "https://index.docker.io/v1/"
@@ -113,11 +113,11 @@ def _parse_config(config: str) -> Json:
 
 
 def _ask_credential_helper(config: Json, registry: str) -> Mapping[str, str] | None:
-    """Run the credential helper that a configuration names for a registry, and return its login.
+    """Run the credential helper that a configuration names for a registry, and return the login that it prints.
 
-    The helper is the registry's entry in `credHelpers`, or else `credsStore`. Returns None if there is no helper, or if
-    it has no login for the registry. Raises OSError if the helper fails, and ValueError if its name or its output is
-    invalid.
+    The helper's name is the registry's entry in `credHelpers`, or else the value of `credsStore`. Returns None if no
+    helper is named, or if the helper has no login for the registry. Raises OSError if the helper fails, and ValueError
+    if the helper's name or output is invalid.
     """
     helpers = config.get("credHelpers") or {}
     helper = next((helpers[name] for name in helpers if _refers_to_registry(name, registry)), config.get("credsStore"))

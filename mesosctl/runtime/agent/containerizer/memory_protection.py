@@ -1,8 +1,10 @@
 """Removes the memory protection that older agents gave to the cgroups of tasks.
 
-Agents up to mesosctl 0.6.0 set `memory.low` (cgroup v2) on the groups of tasks and on their parent groups. That was
-harmful. A parent group's protection also covers the page cache that finished tasks leave behind. When memory ran short,
-the kernel kept that useless cache, and took memory from ZooKeeper and the agent instead.
+Memory protection is the cgroup v2 setting `memory.low`. The kernel avoids reclaiming a group's memory below that
+amount. Agents up to mesosctl 0.6.0 set it on the groups of tasks and on their parent groups.
+
+That was harmful, because a parent group's protection also covers the page cache that finished tasks leave behind. When
+memory ran short, the kernel kept that useless cache, and took memory from ZooKeeper and the agent instead.
 
 Control groups outlive the agent, so every starting agent clears whatever protection it finds. No task is restarted for
 this, and a failure is only logged.
@@ -27,9 +29,9 @@ _SYSTEMD_SECONDS = 30.0
 def unprotect_own_groups(cgroups_hierarchy: str, cgroups_root: str, work_dir: str) -> None:
     """Clear the protection of this agent's cgroups for tasks outside Docker, and of the parent groups.
 
-    The arguments are the agent's flags with the same names. Depending on other flags, the tasks' groups are either in a
-    parent group of the agent's own, or in a systemd slice. Both places are searched, because the flags may have changed
-    since the groups were created. Raises OSError.
+    The arguments are the agent's flags with the same names. Depending on other flags, the tasks' groups are either
+    below `CGROUPS_ROOT/AGENT`, or in a systemd slice. AGENT is a hash that identifies this agent. Both places are
+    searched, because the flags may have changed since the groups were created. Raises OSError.
     """
     hierarchy = find_host_hierarchies(cgroups_hierarchy).get("memory")
     if hierarchy is None or hierarchy.version != 2:

@@ -35,8 +35,8 @@ _LIMITS_SECONDS = 1.0
 _RECONNECT_SECONDS = 15.0
 """How long containers keep their raised CPU limits after a restart of the agent.
 
-The CPU isolator raises the limits when it takes a container over, so that a busy task does not keep its executor from
-reconnecting.
+The CPU isolator raises the limits when the restarted agent takes a container over. Otherwise a busy task could use up
+the CPU time that its executor needs to reconnect.
 """
 _CLEAN_UP_TRIES = 100
 _CLEAN_UP_SECONDS = 0.05
@@ -188,7 +188,7 @@ class MesosContainerizer:
             await self.clean_up(orphan)
 
     def _restore_usual_limits(self, executors: Sequence[ExecutorRecord]) -> None:
-        """Undo the raised CPU limits (see `_RECONNECT_SECONDS`) of those executors that are still running."""
+        """Undo the raised CPU limits (see `_RECONNECT_SECONDS`) for each of these executors that is still running."""
         for executor in executors:
             if executor.container_id in self._containers:
                 self.update(executor)
@@ -199,7 +199,7 @@ class MesosContainerizer:
             isolator.hand_over()
 
     def _start_tracking(self, container_id: str) -> None:
-        """Add a container to those whose limits are checked, and start the checks if they are not running."""
+        """Include a container in the regular checks of limits, and start the checks if they are not running."""
         self._containers.add(container_id)
         if self._isolators and not self._is_check_scheduled:
             self._is_check_scheduled = True

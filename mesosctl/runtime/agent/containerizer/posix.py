@@ -45,7 +45,7 @@ def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
         raise ValueError("A resource limit has no valid type")
     assert limit.type is not None
 
-    # LOCKS is the only type that the module `resource` lacks, so it is the default.
+    # The module `resource` has a constant for every type except LOCKS. So a missing constant must mean LOCKS.
     resource_number = getattr(resource, limit.type.replace("RLMT_", "RLIMIT_"), _RLIMIT_LOCKS)
     if (limit.soft is None) != (limit.hard is None):
         raise ValueError(f"{limit.type} needs both a soft and a hard limit, or none for no limit")
@@ -76,8 +76,9 @@ class NamesIsolator(Isolator):
     That file is written by mesos-names, the DNS service on each host. The module `published` has the paths of the
     service's files.
 
-    The folder with those files is also mounted onto itself, merely as a marker. The service keeps its resolv.conf
-    mounted in the mount namespaces of running tasks, and it finds these namespaces by the marker.
+    The service's folder is also bind-mounted onto itself. This mount changes nothing for the task, and only marks the
+    task's mount namespace. The service looks for the mark to find the namespaces in which it must keep its resolv.conf
+    mounted.
     """
 
     _folder = Path(published.RUN_DIR, published.FOLDER)
@@ -101,8 +102,9 @@ class VolumesIsolator(Isolator):
     def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         """Provide the container's volumes: create symbolic links where possible, and return bind mounts for the rest.
 
-        A link is enough for a secret at a path inside the sandbox. It is also enough for a volume that merely makes a
-        persistent volume appear at a second path in the sandbox. A mount needs an agent that runs as root.
+        A link is enough in two cases. The first is a secret at a path inside the sandbox. The second is a volume that
+        merely makes a persistent volume appear at a second path in the sandbox. A mount is possible only if the agent
+        runs as root.
         """
         container = executor.info.container
         if container is None:
