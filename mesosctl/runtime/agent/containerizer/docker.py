@@ -223,8 +223,8 @@ class DockerContainerizer:
         """
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
-        own_names = (variable.name for environment in environments for variable in environment.variables)
-        return read_container_proxy([*own_names, *self._configured_variables]) | self._configured_variables
+        command_variable_names = (variable.name for environment in environments for variable in environment.variables)
+        return read_container_proxy([*command_variable_names, *self._configured_variables]) | self._configured_variables
 
     async def _with_mesos_defaults(
         self, settings: ContainerSettings, image: str, user: str | None

@@ -37,9 +37,9 @@ def unprotect_own_groups(cgroups_hierarchy: str, cgroups_root: str, work_dir: st
     if hierarchy is None or hierarchy.version != 2:
         return
 
-    agent = agent_key(work_dir)
-    own_parent, task_slice = hierarchy.path / cgroups_root / agent, hierarchy.path / slice_name(cgroups_root)
-    groups = [*own_parent.glob("*/"), *task_slice.glob(f"{agent}-*/")]
+    agent_hash = agent_key(work_dir)
+    own_parent, task_slice = hierarchy.path / cgroups_root / agent_hash, hierarchy.path / slice_name(cgroups_root)
+    groups = [*own_parent.glob("*/"), *task_slice.glob(f"{agent_hash}-*/")]
     for parent in (own_parent.parent, own_parent, task_slice):
         unprotect_group(parent)
     while groups:
