@@ -81,8 +81,9 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.SecureOutcome]):
 
     def __init__(self, *, pause: bool = False) -> None:
         self._pause = pause
-        # The ids of the safety checks to skip. The first would complain that this machine lacks the secrets. The second
-        # warns that HTTPS clients do not trust the new CA, but `pause` gives them time to get it.
+        # The ids of the safety checks to skip. The first check would complain that this machine lacks the secrets. The
+        # second would warn that HTTPS clients do not trust the new CA yet. With `pause`, the operator has time to give
+        # the new CA to those clients.
         self.accepts = [authority.CLUSTER_SECRETS, *([LOST_AUTHORITY] if pause else [])]
 
     def preconditions(self) -> Sequence[Precondition]:
@@ -113,7 +114,8 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.SecureOutcome]):
 
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
-            # Skip the safety checks against changing the credentials of frameworks and of ZooKeeper.
+            # The rotation changes the credentials of frameworks and of ZooKeeper, so skip the safety checks that forbid
+            # such changes.
             rotating = context.accepting(secure.FRAMEWORK_AUTHENTICATION_CHECK, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.build_bootstrap_steps(context.limit))])
         # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
@@ -163,6 +165,8 @@ def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | N
     agreeing = Counter(master["ca.pem"] for master in masters)
     for master in sorted(masters, key=lambda master: -agreeing[master["ca.pem"]]):
         try:
+            # The file `SEEDS` has the secrets from which the agents' passwords are derived, and the list of revoked
+            # hosts.
             seeds = json.loads(master[SEEDS] or "{}")
             generations = _parse_generations(cluster, master, seeds.get("generations", ()))
             revoked = vault.parse_revocations(seeds.get("revoked", ()))
@@ -174,14 +178,16 @@ def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | N
 
 
 def add_host_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
-    """Return the vault with the hosts' present certificates added. They stay in use until all hosts trust the new
-    CA.
+    """Return the vault with the hosts' present certificates added.
+
+    The hosts keep using these certificates until all hosts trust the new CA.
     """
     hosts: dict[str, HostCertificate] = {}
     for name, host_files in files.items():
         if certified := _read_certificate(host_files, recovered):
-            # The certificate of a ZooKeeper, master or Marathon host is also valid for TLS clients, and is stored under
-            # the host's name. An agent's certificate is not, and is stored under the agent's principal.
+            # The certificate of a ZooKeeper, master or Marathon host is also valid as a TLS client certificate, and is
+            # stored under the host's name. An agent's certificate is valid only for a TLS server, and is stored under
+            # the agent's principal (its user name).
             is_for_clients_too = certificates.identifies_clients(certified.identity.certificate)
             hosts[name if is_for_clients_too else agent_principal(name)] = certified
     return replace(recovered, hosts={**recovered.hosts, **hosts})
@@ -193,12 +199,14 @@ def _parse_generations(
     """Return the generations that a master's files contain: one for each CA in its `ca.pem`, without the CA's key.
 
     All files list the generations in the same order. `seeds` comes from the master's `SEEDS` file, and is empty if that
-    file is missing. It has an entry for each generation, with the secret that the agents' passwords are derived from.
+    file is missing. Each entry of `seeds` belongs to one generation. The entry has the agents' password (`AGENT`), and
+    the secret from which each agent's own password is derived (`SEED`).
     """
     credentials = json.loads(master["credentials"])["credentials"]
 
-    # Take ZooKeeper's passwords from the master's files, unless the inventory sets the password. A password from the
-    # inventory belongs to no generation, so the generations get a newly generated password instead.
+    # Take ZooKeeper's passwords from the master's files: `zk` has a URL with `user:password@`, and `zk-logins` has more
+    # such logins. If the inventory sets the password, that password belongs to no generation. The generations then get
+    # a newly generated password.
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
     zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_generated_credentials(cluster)]
     if not zookeeper_passwords:
@@ -236,6 +244,8 @@ def _read_certificate(files: HostFiles, recovered: Vault) -> HostCertificate | N
 def _read_host_files(context: ClusterReader) -> dict[str, HostFiles]:
     """Read `SECRET_FILES` and ZooKeeper's keystore from all reachable hosts, and return them by host name."""
     paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in SECRET_FILES} | {KEYSTORE: KEYSTORE}
+    # For each file, the shell function `tell NAME VALUE` prints the content in base64. A missing file gives an empty
+    # value.
     program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
     with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).open_run() as run:
         answers = ask(run, "secrets", lambda host: program)

@@ -47,9 +47,11 @@ class Refill(Plan):
     """The plan to start some empty servers next to the survivors."""
 
     servers: Minority
-    """Which ZooKeeper servers are survivors, which are empty, and which of the empty ones are `needed` for a quorum."""
+    """The ZooKeeper servers, divided into `survivors` and `empty` servers. `needed` lists the empty servers to
+    start.
+    """
     survivors: Mapping[str, ServerState]
-    """The servers that have data, by host name. The one with the newest data comes first."""
+    """The servers that have data, by host name. The server with the newest data comes first."""
     losses: Losses
     """The tasks and volumes that are missing from the newest survivor's data. Marathon will kill or release them."""
 
@@ -60,7 +62,9 @@ class Refill(Plan):
 
 
 class RefillRefusal(SafetyRefusal):
-    """Raised if the recovery would release volumes that the operator has not agreed to lose. `plan` lists them."""
+    """Raised if the recovery would release volumes that the operator has not agreed to lose. `plan` lists the
+    volumes.
+    """
 
     def __init__(self, plan: Refill, refusals: Sequence[Problem]) -> None:
         self.plan = plan
@@ -71,7 +75,7 @@ class RefillServers(Operation[Refill, Outcome]):
     """Sets up just enough empty ZooKeeper servers for a quorum, and starts them with the survivors."""
 
     action = "recover quorum"
-    # If a safety check stops this operation, the error does not suggest overriding it with `--accept`.
+    # An empty `accepts_with` keeps the errors of safety checks from suggesting `--accept`.
     accepts_with = ""
 
     def plan(self, context: ClusterReader) -> Refill:
@@ -156,8 +160,8 @@ def _select_hosts(context: Reader, names: tuple[str, ...]) -> Reader:
 def _make_install_steps() -> list[Step]:
     """Return the steps that install and configure ZooKeeper on an empty host.
 
-    Mesos is not installed, because the inventory's version may differ from the one on the survivors. That is left to
-    `bootstrap`, which knows how to upgrade.
+    Mesos is not installed, because the inventory's version of Mesos may differ from the version on the survivors.
+    Installing Mesos is left to `bootstrap`, which knows how to upgrade.
     """
     stages = (
         tasks.get_stage("access"),

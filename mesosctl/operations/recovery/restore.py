@@ -80,10 +80,10 @@ class RestorePlan(Plan):
     others: list[str]
     """The ZooKeeper trees to restore for programs other than Mesos and Marathon.
 
-    These are the trees that are in the backup, but missing from the cluster.
+    These trees are in the backup, but missing from the cluster.
     """
     lost: trees.RestoreLosses
-    """The apps and settings that the backup lacks, or has in another version."""
+    """What is lost in ZooKeeper: the apps and settings that the backup lacks, or has in another version."""
     empty_volumes: Sequence[str]
     """The apps that will start with an empty volume, because no agent of this cluster has their old volume."""
     unsaved: Sequence[UnsavedInstance] = ()
@@ -93,7 +93,7 @@ class RestorePlan(Plan):
     workloads: Workloads = field(default_factory=Workloads)
     """The tasks and volumes that the agents have now."""
     losses: Losses = field(default_factory=Losses)
-    """The part of `workloads` that the restored Marathon will kill or release."""
+    """What is lost on the agents: the part of `workloads` that the restored Marathon will kill or release."""
     ending_runs: Sequence[tuple[str, str]] = ()
     """The active job runs that the backup lacks, as pairs of a job id and a run id."""
     filled: Sequence[SavedVolume] = ()
@@ -154,7 +154,7 @@ class Restore(Operation[RestorePlan, Restored]):
     data: Data
     """The ZooKeeper data in the backup."""
     made: str
-    """When the backup was made."""
+    """When the backup was made, as text for messages."""
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
@@ -233,10 +233,11 @@ class Restore(Operation[RestorePlan, Restored]):
         )
 
         lost = trees.find_losses(present, backup)
-        # An app that is not in the backup is also lost if ZooKeeper no longer knows it, but agents still run its tasks.
+        # ZooKeeper may have lost an app whose tasks still run on the agents. If the backup lacks that app too, count it
+        # as lost.
         unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.list_app_versions(backup).keys()
-        # To tell which volumes are missing, all agents must be known. Either ZooKeeper lists them, or all of them have
-        # answered.
+        # Missing volumes can be identified only if all agents are known. That is the case if ZooKeeper lists the
+        # agents, or if every agent has answered.
         knows_agents = trees.list_agent_ids(present) or not workloads.unasked
 
         return RestorePlan(
@@ -359,8 +360,9 @@ class Restore(Operation[RestorePlan, Restored]):
 
         Returns the apps that start with an empty volume.
 
-        The masters are restored and started before Marathon's state is written. Writing that state requires knowing
-        which tasks of the backup may still be running. That depends on the list of agents, which only the masters have.
+        The masters are restored and started before Marathon's state is written. An instance from the backup is kept
+        only if its agent may still exist, and the list of agents is complete only once the agents have registered with
+        the masters.
         """
         cluster, start_steps, backup = context.cluster, services.make_start_steps(), self._select_data(plan.migration)
         secret_keys.install(context, self.keys)
@@ -396,7 +398,7 @@ class Restore(Operation[RestorePlan, Restored]):
     def _check_can_fill(self, context: ClusterReader) -> None:
         """Refuse the restore if `replaced` names an app without saved volumes, or if Marathon cannot hold instances.
 
-        The Marathon of an earlier release would ignore the holds, and start the apps on empty volumes.
+        The Marathon of an older mesosctl would ignore the holds, and start the apps on empty volumes.
         """
         require_matches(
             [volume.app for volume in self.saved.volumes] if self.saved else [], self.replaced, "the backup"
@@ -423,7 +425,7 @@ def check_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts], data: Data
     """
     if not (trees.list_app_versions(data) or trees.list_jobs(data) or trees.list_secrets(data)):
         return
-    # Only the bundled Marathon has the `REGISTRY` node.
+    # Only the Marathon that mesosctl ships (the "bundled" Marathon) has the ZooKeeper node `REGISTRY`.
     saved_kind = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
     present_kind = runtime.detect_marathon_kind(cluster, facts)
     if saved_kind is not present_kind:
@@ -467,8 +469,9 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
 
     `made` is the time of the backup. `result` goes into the error message, and says what has been changed so far.
 
-    A resumed restore has already replaced the apps and settings, so their loss need not be accepted again. The loss of
-    volumes must be accepted again, because no volume is released before a restore ends.
+    If the restore is resumed, the first attempt has already replaced the apps and settings, so their loss need not be
+    accepted again. The loss of volumes must be accepted again, because volumes are only released at the end of a
+    restore, and so still exist.
     """
     backup_advice = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
     fix = "set them up again afterwards" if plan.starts_zookeeper else backup_advice

@@ -2,8 +2,10 @@
 
 The Marathon whose state was lost is called a "former" Marathon. Its tasks are left running, so that they keep serving
 clients until the operator has deployed the apps again. The operator then runs the command a second time, with
-`end_tasks`, to kill these tasks. To let the second call find the tasks, the first call stores the former Marathons'
-framework ids in ZooKeeper, as "abandoned".
+`end_tasks`, to kill these tasks.
+
+The second call must know which tasks to kill. So the first call stores the former Marathons' framework ids in
+ZooKeeper, where they are called "abandoned".
 """
 
 from __future__ import annotations
@@ -78,7 +80,8 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         def is_former(framework_id: str) -> bool:
             if framework_id in abandoned_ids:
                 return True
-            # After a loss of data, every Marathon is a former Marathon, unless ZooKeeper has its framework id now.
+            # After a loss of data, every framework id belongs to a former Marathon, except the id that ZooKeeper has
+            # now. If ZooKeeper has an id, an unknown id ("") might be that same id, and is not counted.
             return bool(data_loss) and (not current_id or framework_id not in ("", current_id))
 
         tasks = [task for task in workloads.tasks if is_former(task.framework_id)]
@@ -99,8 +102,9 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
             run_steps(context, make_client_stop_steps(), RETRY_ADVICE)
             context = start_zookeeper(context, RETRY_ADVICE)
             run_steps(context, services.make_start_steps(), RETRY_ADVICE)
-            # Store the abandoned ids last. Once they are stored, the data no longer counts as lost, and running the
-            # command again skips the steps above. So those steps must be complete by then.
+            # Store the abandoned ids last. Once the ids are stored, the data no longer counts as lost, and a second
+            # call skips the steps above. An interruption must therefore not leave the ids stored while those steps are
+            # unfinished.
             context.record_change("the previous Marathon is abandoned")
             with znodes.open_zookeeper(context.cluster) as zookeeper:
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE

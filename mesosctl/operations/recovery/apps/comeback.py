@@ -34,8 +34,8 @@ SOURCE = "the backup"
 _ACCEPTED_WARNINGS = (*(code.value for code in Code), WAITING_DATA)
 """The ids of all warnings about probable mistakes in a definition.
 
-These warnings would normally stop a deployment. A restore accepts them, because the app has run with the same mistakes
-before.
+These warnings would normally stop a deployment. A restore accepts them, because the app already ran with the same
+definition before the backup.
 """
 _CORRECT_DEFINITION_ADVICE = (
     "nothing was changed. To restore the data anyway, apply a corrected definition with `instances: 0`, and add "
@@ -47,7 +47,7 @@ class Obstacle(StrEnum):
     """Why a missing app comes back without instances."""
 
     NO_DATA = "no-data"
-    """The backup lacks the app's volumes, and the app must not start with empty volumes by itself."""
+    """The backup lacks the app's volumes. Only the operator may decide to start the app with empty volumes."""
     NO_AGENT = "no-agent"
     """The app's constraints match none of the agents. Its restore stays unfinished until an agent matches."""
     OTHER_MESOS = "other-mesos"
@@ -63,7 +63,7 @@ class Comeback:
     exists: bool
     """Whether an interrupted restore has already created the app."""
     is_never_root: bool = False
-    """Whether the backup marks the app as one whose tasks must not run as root."""
+    """Whether the backup says that the app's tasks must not run as root."""
     taken_ports: Sequence[int] = ()
     """The app's former service ports that now belong to other apps. Marathon assigns new ports instead."""
     obstacle: Obstacle | None = None
@@ -93,8 +93,8 @@ class Comeback:
 def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
     """Whether the app with the definition `present` was created by a restore, and has never run.
 
-    Only such an app's volumes may be overwritten without `--replace-volume`. `residents` are the cluster's instances
-    with persistent volumes.
+    Such an app has no data of its own yet, so its volumes may be overwritten without `--replace-volume`. `residents`
+    are the cluster's instances with persistent volumes.
     """
     is_labelled = specs.labels_of(present).get(SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
     app_instances = (resident for resident in residents if resident.app == present["id"])
@@ -117,8 +117,8 @@ def make_comeback(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -
     """Return the comeback of a missing app, from its `saved` definition.
 
     When an app is destroyed, Marathon may give its service ports to a new app. So a port in `saved` may now belong to
-    one of the `others`, the cluster's present apps. Such a port is set to 0 in `saved`, which lets Marathon choose a
-    free port. An app with `requirePorts` keeps its ports.
+    one of the cluster's present apps (`others`). This function changes such a port to 0 in `saved`, which lets Marathon
+    choose a free port. An app with `requirePorts` keeps its ports.
     """
     used = {port_entry[field] for other in others for port_entry, field in _find_service_ports(other)}
     taken = []
@@ -153,8 +153,8 @@ def validate_comebacks(
 ) -> Verdict:
     """Let Marathon check the final definitions and the groups in a dry run, and return Marathon's warnings.
 
-    Raises RefusedError if Marathon would reject a definition. `coming_secrets` are missing now, but the restore will
-    set them first. So errors about these secrets are ignored.
+    Raises RefusedError if Marathon would reject a definition. `coming_secrets` names the secrets that are missing now,
+    but that the restore will set before it creates the apps. Errors about these secrets are ignored.
     """
     if not comebacks:
         return Verdict()

@@ -113,8 +113,9 @@ class RestoreAppsPlan(Plan):
     endangered: Sequence[EndangeredEntry] = ()
     """The volumes in the trash that may be deleted to make room for the restored data."""
     newer: Sequence[StoredVolume] = ()
-    """Unused volumes of these apps whose data may be newer than the backup. They are in the trash, or have no
-    instance.
+    """Unused volumes of these apps whose data may be newer than the backup.
+
+    Such a volume is in the trash, or belongs to no instance.
     """
     verdict: Verdict = field(default_factory=Verdict)
     """The warnings from Marathon's dry run of the missing apps' definitions."""
@@ -123,8 +124,8 @@ class RestoreAppsPlan(Plan):
     is_marathon_current: bool = True
     """False if Marathon is too old for a complete restore.
 
-    An old Marathon cannot restore the host names of instances, nor the mark that keeps an app's tasks from running as
-    root.
+    An old Marathon cannot restore two things: the host names of instances, and the mark that keeps an app's tasks from
+    running as root.
     """
 
     @property
@@ -145,8 +146,8 @@ class RestoreAppsPlan(Plan):
     def stays_restorable(self, entry: StoredVolume) -> bool:
         """Whether `mesosctl volume restore` can still give this trashed volume back to its app after this restore.
 
-        A volume in the trash cannot leave its disk. So if the app is refilled, the app must have a volume on the same
-        disk.
+        A volume in the trash cannot leave its disk. So if this restore refills the app, one of the refilled volumes
+        must be on the same disk as the trashed volume.
         """
         refill_plan = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
         if refill_plan is None:
@@ -181,9 +182,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     accepts_with = "restore"  # the command whose `--accept` overrides the refusals
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        """Return no hosts, because this operation need not lock any.
+        """Return the hosts to lock, which are none.
 
-        It changes no host's configuration, and an agent itself refuses to fill a volume that is in use.
+        The operation changes no host's configuration, and an agent itself refuses to fill a volume that is in use.
         """
         return ()
 
@@ -197,8 +198,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             marathon = connection.marathon
             present = {member.id: member.body for member in specs.list_group_members(marathon.group("/"))}
-            # `volume_users` is a snapshot of all instances with volumes. If a selected app has volumes, it also lists
-            # each agent's volumes and trash (the "holdings").
+            # `spec.resident` is true for an app with persistent volumes. `volume_users` is a snapshot of all instances
+            # with volumes. If a selected app has volumes, the snapshot also lists each agent's volumes and trash (the
+            # "holdings").
             has_volumes = any(app.spec.resident for app in selected)
             volume_users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 
@@ -281,9 +283,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     ) -> outgrowing.AdaptedBackup | None:
         """Return what will work differently for the missing apps on this cluster's Mesos.
 
-        A cluster is "outgrowing" mesosctl's own Mesos if it restores a backup from that Mesos into another
-        implementation. Returns None if that is not the case, or if no app is missing. Apps that exist are ignored,
-        because their definitions do not come from the backup.
+        This applies if the backup comes from mesosctl's own Mesos, and the cluster runs another implementation. Such a
+        move is called "outgrowing". Returns None for any other restore, or if no app is missing. Apps that exist are
+        ignored, because their definitions do not come from the backup.
         """
         arriving = [app for app in selected if app.id in comebacks]
         if not (arriving and outgrowing.is_outgrowing(context.cluster, context.facts, self.data)):
@@ -564,8 +566,9 @@ def _check_lost_volumes(plan: RestoreAppsPlan) -> Iterator[Problem]:
 def _check_split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
     """Yield a refusal for each restored app that would share a virtual IP with another app, but not its data.
 
-    Clients of that IP would be split between two sets of data. Marathon's other warnings about the definitions are
-    ignored. This warning is the only one that depends on what has been deployed since the backup.
+    Clients of that IP would be split between two sets of data. The other app may have been deployed after the backup,
+    so this danger can be new. Marathon's other warnings concern only the restored definition, which has run before, and
+    are therefore ignored.
     """
     for mistake in plan.verdict.mistakes:
         if mistake.code == Code.SPLIT_DATA:
