@@ -100,16 +100,16 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.SecureOutcome]):
             raise RefusedError("no host has certificates or passwords to recover", fix="run: mesosctl secure")
 
         # The stored vault is usable only if it matches the CAs that the hosts trust.
-        stored = vault.read(ClusterState(cluster.state_dir))
+        stored_vault = vault.read(ClusterState(cluster.state_dir))
         mismatch = authority.check_machine_is_current(cluster, cas_by_host)
-        usable = None if mismatch else stored
+        usable_vault = None if mismatch else stored_vault
 
         # The stored vault may lack the CA's private key. No certificate can be issued without that key, so begin a
         # rotation to a new CA.
-        if usable and not usable.newest.authority.key:
-            usable = vault.add_new_generation(replace(usable, hosts={}), cluster)
-            context = context.with_cluster(apply_vault(cluster, usable)).with_resolved_cluster()
-        if usable and not usable.rotating:
+        if usable_vault and not usable_vault.newest.authority.key:
+            usable_vault = vault.add_new_generation(replace(usable_vault, hosts={}), cluster)
+            context = context.with_cluster(apply_vault(cluster, usable_vault)).with_resolved_cluster()
+        if usable_vault and not usable_vault.rotating:
             return RecoveryPlan(pending=False, behind=authority.find_hosts_behind(cluster, context.facts))
 
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
@@ -119,14 +119,16 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.SecureOutcome]):
             rotating = context.accepting(secure.FRAMEWORK_AUTHENTICATION_CHECK, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.build_bootstrap_steps(context.limit))])
         # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
-        if usable and usable is stored and not usable.is_recovering:
+        if usable_vault and usable_vault is stored_vault and not usable_vault.is_recovering:
             return plan
 
         files = _read_host_files(context)
-        recovered = usable or rebuild_vault(cluster, files)
+        recovered = usable_vault or rebuild_vault(cluster, files)
         if not recovered:
             raise _make_no_master_error(context)
-        return replace(plan, recovered=add_host_certificates(recovered, files), replaces=bool(stored and not usable))
+        return replace(
+            plan, recovered=add_host_certificates(recovered, files), replaces=bool(stored_vault and not usable_vault)
+        )
 
     def impact(self, plan: RecoveryPlan, context: ClusterReader) -> Impact:
         if plan.unreachable:

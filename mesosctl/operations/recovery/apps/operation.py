@@ -263,7 +263,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         require_matches(with_data, self.replaced, "the selected part of the backup")
 
     def _plan_comebacks(
-        self, selected: Sequence[SavedApp], present: Mapping[str, Spec], users: VolumeUsers
+        self, selected: Sequence[SavedApp], present: Mapping[str, Spec], volume_users: VolumeUsers
     ) -> dict[str, Comeback]:
         """Return a comeback for each selected app that is missing, or whose restore is unfinished, by id."""
         comebacks = {}
@@ -274,7 +274,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                 comebacks[app.id] = comeback.make_comeback(
                     app.definition, present.values(), is_never_root=app.is_never_root
                 )
-            elif comeback.is_unfinished(existing, users.residents):
+            elif comeback.is_unfinished(existing, volume_users.residents):
                 comebacks[app.id] = comeback.resume_comeback(existing, app.definition)
         return comebacks
 
@@ -309,35 +309,39 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         app: SavedApp,
         app_comeback: Comeback | None,
         present: Mapping[str, Spec],
-        users: VolumeUsers,
+        volume_users: VolumeUsers,
         migration: outgrowing.AdaptedBackup | None,
     ) -> AppPlan:
         """Plan the restore of one app. `app_comeback` is None if the app exists and keeps its definition."""
         if app_comeback is None:
-            return self._plan_existing(context, app, present[app.id], users)
+            return self._plan_existing(context, app, present[app.id], volume_users)
 
         app_comeback = replace(app_comeback, obstacle=_find_obstacle(context, app, app_comeback, migration))
         # `app.instances` are the instances whose volumes are in the backup.
         needs_refill = app.instances and app_comeback.obstacle is not Obstacle.NO_AGENT
-        refill_plan = _plan_refill(context, app, app_comeback.definition, users, is_new=True) if needs_refill else None
+        refill_plan = (
+            _plan_refill(context, app, app_comeback.definition, volume_users, is_new=True) if needs_refill else None
+        )
         return AppPlan(saved=app, definition=app_comeback.definition, comeback=app_comeback, refill=refill_plan)
 
-    def _plan_existing(self, context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
+    def _plan_existing(
+        self, context: ClusterReader, app: SavedApp, definition: Spec, volume_users: VolumeUsers
+    ) -> AppPlan:
         """Plan the restore of an app that exists: its volumes are filled only with `--replace-volume`.
 
         Without that option, raises RefusedError if an earlier refill of the app was interrupted.
         """
         if app.instances and is_selected(app.id, self.replaced):
-            refill_plan = _plan_refill(context, app, definition, users, is_new=False)
+            refill_plan = _plan_refill(context, app, definition, volume_users, is_new=False)
             return AppPlan(saved=app, definition=definition, refill=refill_plan)
         # During a refill, Marathon holds the instances stopped. A hold that is still there shows that a refill was
         # interrupted.
-        if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in users.residents):
+        if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in volume_users.residents):
             raise RefusedError(
                 f"{app.id} is stopped, because the replacement of its data was interrupted",
                 fix=f"to finish it, add --replace-volume {app.id}, with a backup that has its volumes",
             )
-        return AppPlan(saved=app, definition=definition, unavailable=_find_unavailable(app, users))
+        return AppPlan(saved=app, definition=definition, unavailable=_find_unavailable(app, volume_users))
 
     def _list_fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
         """Yield a `Fill` for each volume that will be filled: its size, its id if it exists, and its possible hosts."""
@@ -348,7 +352,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                 for volume in app.saved.volumes:
                     yield Fill(size=self.saved.size_of(volume), volume_id=existing_ids.get(volume, ""), hosts=hosts)
 
-    def _find_newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
+    def _find_newer_data(self, selected: Sequence[SavedApp], volume_users: VolumeUsers) -> list[StoredVolume]:
         """Return the unused volumes of these apps that may be newer than the backup's data.
 
         A volume is unused if it is in the trash, or if no instance can use it. If the backup lacks an app's data, all
@@ -356,11 +360,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         """
         saved_at = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
         # `entry.since` is the time at which the entry was put into the trash.
-        trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in saved_at)
+        trash = (entry for agent in volume_users.holdings for entry in agent.trash if entry.app in saved_at)
         trashed = [entry for entry in trash if entry.since is None or entry.since > saved_at[entry.app]]
-        live = (volume for volume in users.list_valid_volumes() if volume.app in saved_at and not volume.empty)
+        live = (volume for volume in volume_users.list_valid_volumes() if volume.app in saved_at and not volume.empty)
         # An orphaned volume was reserved under a framework id that Marathon no longer has, so no instance can use it.
-        return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.find_owner(volume))]
+        return [
+            *trashed,
+            *(volume for volume in live if volume_users.is_orphaned(volume) or not volume_users.find_owner(volume)),
+        ]
 
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
         """Refuse every loss and risk of the plan that the operator has not accepted."""
@@ -425,33 +432,33 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return refills
 
 
-def _find_unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
+def _find_unavailable(app: SavedApp, volume_users: VolumeUsers) -> list[Resident]:
     """Return the app's instances whose volumes are not reported by any agent.
 
     The list is empty if the saved definition has no volumes, because the agents may not have been asked in that case.
     """
-    app_instances = (resident for resident in users.residents if resident.app == app.id)
-    return [resident for resident in app_instances if app.spec.resident and users.lacks_volumes(resident)]
+    app_instances = (resident for resident in volume_users.residents if resident.app == app.id)
+    return [resident for resident in app_instances if app.spec.resident and volume_users.lacks_volumes(resident)]
 
 
 def _plan_refill(
-    context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool
+    context: ClusterReader, app: SavedApp, definition: Spec, volume_users: VolumeUsers, *, is_new: bool
 ) -> RefillPlan:
     """Plan how the app's volumes get the backup's data.
 
     Raises RefusedError if the volumes cannot be filled. For example, an instance with lost volumes needs new volumes,
     so at least one agent that could run the instance must respond.
     """
-    if not _find_unavailable(app, users):
-        return refill.plan_refill(app, definition, users, is_new=is_new)
+    if not _find_unavailable(app, volume_users):
+        return refill.plan_refill(app, definition, volume_users, is_new=is_new)
 
     # An instance "starts over" when it gives up its lost volumes, gets new volumes, and stays stopped. An old Marathon
     # does not support that.
     with context.apis() as apis:
         can_start_over = Residents(apis.marathon).can_start_over()
-    plan = refill.plan_refill(app, definition, users, is_new=is_new, can_start_over=can_start_over)
+    plan = refill.plan_refill(app, definition, volume_users, is_new=is_new, can_start_over=can_start_over)
 
-    silent_hosts = {agent.host for agent in users.holdings if agent.error}
+    silent_hosts = {agent.host for agent in volume_users.holdings if agent.error}
     if plan.lost and silent_hosts.issuperset(fill_cost.list_possible_hosts(context.cluster, definition)):
         raise RefusedError(
             f"the volume of {app.id} is unavailable, and no agent that responds may take the app; nothing was changed",
