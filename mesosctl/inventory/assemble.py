@@ -1,10 +1,11 @@
-"""Builds a `DeclaredCluster` from the values that were read from an inventory file.
+"""Builds a `DeclaredCluster`, the cluster as its inventory file describes it, from the values in that file.
 
 This module fills in everything that depends on other keys, such as the masters' quorum, ZooKeeper ids and each host's
-SSH settings. It also adds the host keys, SSH keys, certificates and passwords from the cluster's *state folder* on this
-machine.
+SSH settings. It also adds the host keys, SSH keys, certificates and passwords from the *state folder*, where this
+machine keeps its files for the cluster.
 
-Problems are not raised. They are reported to the `SettingsReader`, which knows the line of each key.
+Mistakes in the inventory are not raised as exceptions. They are reported to the `SettingsReader`, which knows the line
+of each key.
 """
 
 from __future__ import annotations
@@ -62,11 +63,12 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     )
     hosts = _with_stored_keys(hosts, known_hosts)
     # Several hosts may share one gateway's address, each at a forwarded SSH port. Such a host gets a generated name in
-    # place of that address. Then look up the host keys again, because keys may be stored under the new name.
+    # place of that address. Its host keys may be stored under the new name, so look up the keys again.
     hosts = _with_stored_keys(gateways.separate_forwarded_hosts(hosts), known_hosts)
     hosts = host_settings.apply_to_hosts(hosts, values_by_host, values.pop(host_settings.KEY, {}), reader)
-    # Earlier commands have looked up the IP address of each host, and stored it in `places`. Apply these addresses
-    # before loading the certificates, because the certificates are later compared with them.
+    # Earlier commands have looked up the IP address of each host, and stored the results (`places`) in the state
+    # folder. Apply these addresses before loading the certificates, because each certificate is later compared with its
+    # host's address.
     hosts = learned.apply_addresses(hosts, learned.read(ClusterState(folder)).places)
     hosts = _load_certificates(hosts, values.get("mesos", Mesos()).tls, reader)
 
@@ -77,13 +79,13 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
         values["proxy"] = _apply_top_level_no_proxy(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
 
     # The key `defaults` has the number of an "edition": a set of default values for the inventory's keys. An inventory
-    # with role lists may omit that key, because the cluster's servers remember the number.
+    # with role lists may omit that key, because the cluster's hosts remember the number.
     takes_edition_from_hosts = has_role_lists and "defaults" not in values
     if takes_edition_from_hosts:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
 
-    # The sections `monitoring` and `ingress` are declared outside the cluster's class, and are stored in its field
-    # `own`. A section that the inventory omits gets its default values.
+    # `DeclaredCluster` has no fields for the sections `monitoring` and `ingress`. Their settings go into its mapping
+    # `own`, keyed by their class. A section that the inventory omits gets its default values.
     component_settings = [values.pop(role, None) or section.model() for role, section in COMPONENT_SECTIONS.items()]
     cluster = DeclaredCluster(
         name=name,
@@ -113,9 +115,9 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
 def _read_cached_edition(state: ClusterState) -> int:
     """Return the cluster's edition of the defaults, as far as this machine knows it.
 
-    The cluster's servers store the edition in the cluster's "record", and this machine caches a copy of that record.
-    Without a copy, the first edition is assumed. The result is provisional, because a command that connects to the
-    servers reads the record again.
+    The cluster's servers store the edition in a file called the "record", and this machine caches a copy of that
+    record. Without a copy, the first edition is assumed. The result is provisional, because a command that connects to
+    the servers reads the record again.
     """
     if not state.record.exists():
         return editions.FIRST
@@ -164,8 +166,9 @@ def _derive_cluster_name(path: Path, values_by_host: Mapping[str, dict[str, Any]
 def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, values_by_host: Mapping[str, dict[str, Any]]) -> Path:
     """Return the folder in which this machine keeps the cluster's state.
 
-    Several clusters may have the same name. In that case, choose the folder that knows most of the inventory's hosts.
-    Two networks may use the same addresses, so hosts are compared by their route, such as "10.0.0.1 via bastion".
+    Several clusters may have the same name, and each of them has a folder. In that case, the result is the folder that
+    knows most of the inventory's hosts. Two networks may use the same addresses, so hosts are compared by their SSH
+    route, such as "10.0.0.1 via bastion".
     """
     first, *others = list_folders_named(name)
     if not others:
@@ -207,8 +210,8 @@ def _enable_dns_names(cluster: DeclaredCluster) -> DeclaredCluster:
 def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """Add the certificates, passwords and users to a cluster that has `secure: true`, and return the new cluster.
 
-    They are read from the state folder, where the certificates and passwords are called the "vault". Missing
-    certificates and passwords are generated. After an error, the cluster is returned without these additions.
+    The additions are read from the state folder. The stored certificates and passwords together are called the "vault".
+    Any that are missing are generated. After an error, the cluster is returned without these additions.
     """
     # Imported only when needed, because they load OpenSSL.
     from mesosctl.security import users, vault
@@ -287,7 +290,7 @@ def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host
 def _load_certificates(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:
     """Return the hosts with the certificates and keys from the files in `mesos.tls`.
 
-    Only hosts that run a master, an agent or Marathon get them.
+    Only the hosts that run a master, an agent or Marathon get a certificate and a key.
     """
     if not tls:
         return hosts
@@ -346,8 +349,8 @@ def _number_zookeeper_servers(values_by_host: Mapping[str, dict[str, Any]]) -> d
 def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
     """Return the ZooKeeper id of each host with the role zookeeper, by host name.
 
-    Either all these hosts must have a `zookeeper_id`, or none of them. If no host has an id, the hosts are numbered in
-    order, with a warning.
+    The inventory must give a `zookeeper_id` either to all these hosts or to none of them. If no host has an id, the
+    hosts are numbered in order, with a warning.
     """
     members = [name for name, host in values_by_host.items() if Role.ZOOKEEPER in host.get("roles", ())]
     explicit_ids = {

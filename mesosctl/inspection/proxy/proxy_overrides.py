@@ -1,10 +1,11 @@
 """Finds *overrides*: settings on a host that take precedence over mesosctl's proxy settings, and differ from them.
 
 One shell script reads the configuration files of tools such as apt, git, Docker and Maven. Environment variables can be
-set in too many places for that. So a second script reads the real environments of a login shell, an SSH command and a
-systemd unit.
+set in too many files to read them all. So a second script looks at the environments that a login shell, an SSH command
+and a systemd unit really get.
 
-The inventory's `proxy.tools` has a switch for each tool. The switch for the environment variables is called `profile`.
+In the inventory, `proxy.tools` has a boolean for each tool, which says whether mesosctl configures that tool. The
+environment variables count as a tool with the name `profile`.
 
 A file with an override belongs to the operator, so mesosctl reports the file and never changes it. Credentials are
 compared, but never shown.
@@ -56,8 +57,8 @@ def gather(run: Run) -> dict[str, list[ProxyOverride]]:
 def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
     """Return the shell program that prints the proxy settings which mesosctl has not written itself.
 
-    `root` is put before all paths. With `with_environments`, the program also prints the proxy variables that shells
-    and systemd's units really get.
+    `root` is a prefix for all paths that the program reads, and is normally empty. With `with_environments`, the
+    program also prints the proxy variables that shells and systemd's units really get.
     """
     enabled_tools = asdict(cluster.proxy.tools)
     enabled_tools["docker"] = enabled_tools["docker"] and host.has(Role.AGENT)
@@ -79,9 +80,9 @@ def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environm
 def parse_overrides(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
     """Return the settings on a host that differ from the inventory's proxy, at most one for each file.
 
-    `answer` has the lines that the shell program printed on the host, by their first word. The settings from
-    configuration files come first. An environment variable follows only if the file that sets it has not been reported
-    already.
+    `answer` has the lines that the shell program printed on the host, by their first word. The overrides from
+    configuration files come first, followed by those from environment variables. A variable is left out if the file
+    that sets it has already been reported.
     """
     # git has a single setting for all schemes. It is reported under the scheme "any".
     declared = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp, "any": proxy.https or proxy.http}
@@ -121,7 +122,7 @@ def _parse_settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
     if kind == "apt":
         yield from APT_SETTING.findall(text)
     elif kind == "git":
-        # The lines have the form `http.proxy VALUE`, and the last one counts.
+        # The lines have the form `http.proxy VALUE`, and git uses the last line.
         yield "any", text.splitlines()[-1].partition(" ")[2]
     elif kind == "daemon.json":
         yield from _parse_daemon_json(text)
@@ -147,8 +148,8 @@ def _parse_daemon_json(text: str) -> list[tuple[str, str]]:
 def _find_maven_overrides(content: bytes) -> list[tuple[str, str]]:
     """Return the scheme and the address of each proxy in Maven's settings.xml that is listed before mesosctl's proxy.
 
-    Maven uses the first proxy for a scheme. If mesosctl has not added its proxy to the file yet, nothing counts as an
-    override, because mesosctl will insert its proxy at the top.
+    Maven uses the first proxy that is listed for a scheme. If mesosctl has not added its proxy to the file yet, nothing
+    counts as an override, because mesosctl will insert its proxy at the top.
     """
     try:
         proxies = maven_settings.active_proxies(content)

@@ -47,7 +47,7 @@ class AgentProxy:
     """The proxy variables of a running agent, and of its tasks."""
 
     variables: Variables = field(repr=False)
-    """The agent's own variables. The fetcher and every new task outside Docker inherit them."""
+    """The agent's own variables. Mesos' fetcher and every new task outside Docker inherit these variables."""
     containers: Variables = field(repr=False)
     """The variables that a new Docker task gets."""
     tasks: Sequence[TaskProxy] = ()
@@ -120,7 +120,8 @@ def _parse_variables(assignments: Iterable[str]) -> Variables:
 def describe_deviations(cluster: Cluster, agent_proxy: AgentProxy) -> Iterator[str]:
     """Yield a sentence for each way in which an agent's new tasks would not get the inventory's proxy.
 
-    The sentences show no credentials.
+    Two settings of the inventory say what mesosctl configures. `tools.profile` covers the agent's own variables, and
+    `tools.containers` covers the variables of Docker tasks. The sentences show no credentials.
     """
     declared, tools = dict(proxy_url.list_variables(cluster)), cluster.proxy.tools
     if tools.profile and (deviation := _describe_deviation(agent_proxy.variables, declared)):
@@ -160,7 +161,7 @@ def find_outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[
 
     defined_by_app = _fetch_defined_variables(apis)
     if defined_by_app is None:
-        # Marathon does not answer. It is better to list one app too many than to miss one.
+        # Marathon does not answer. List all suspects, because a needless restart is better than an overlooked app.
         return sorted({printable(task.app) for task, _ in suspects})
     return sorted(
         {
@@ -174,9 +175,9 @@ def find_outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[
 def find_tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> list[OutdatedTask]:
     """Return the tasks that would get a different proxy or different credentials if they were restarted.
 
-    Differences in no_proxy do not count, because that list changes with every host that joins or leaves. Neither do
-    variables that an app sets in its own definition. But if Marathon does not answer, the definitions are unknown, and
-    those apps' tasks are returned too.
+    Differences in no_proxy are ignored, because that list changes with every host that joins or leaves. Variables that
+    an app sets in its own definition are ignored too, because a restart would not change them. The definitions come
+    from Marathon. If Marathon does not answer, such variables cannot be recognized, and count as differences.
     """
     suspects = [
         (host, task, agent_proxy)
@@ -218,7 +219,8 @@ def _has_old_proxy(task: TaskProxy, agent_proxy: AgentProxy, defined_by_app: Ite
 def _has_mesosctl_no_proxy(variables: Variables) -> bool:
     """Return whether mesosctl has set these variables.
 
-    mesosctl always adds the DNS zone of the apps' virtual IPs to no_proxy, so that zone serves as its signature.
+    mesosctl always adds the DNS zone of the apps' virtual IPs (`ZONES[-1]`) to no_proxy. So finding that zone shows
+    that the variables come from mesosctl.
     """
     return no_proxy.ZONES[-1] in variables.get("no_proxy", "")
 
@@ -256,7 +258,7 @@ def format_restart_advice(apps: Sequence[str]) -> str:
 def _is_outdated(task: TaskProxy, agent_proxy: AgentProxy, ignored_names: Iterable[str] = ()) -> bool:
     """Return whether a restart would change a task's proxy variables, apart from those in `ignored_names`.
 
-    A task may change the variables of its child processes. So the task counts as up to date if at least one of its
+    A task may give different variables to its child processes. So the task counts as up to date if at least one of its
     processes has the current values.
     """
     current = agent_proxy.containers if task.in_docker else agent_proxy.variables

@@ -1,8 +1,8 @@
 """Collects the results of `mesosctl proxy show` and `mesosctl proxy test`, and decides whether they pass.
 
-`proxy show` fills in a `SettingsReview`, and `proxy test` fills in a `RoutesReview`. Their `gather` methods query the
-hosts that a `Run` is connected to. They set one field after the other, so that an interrupted command still has
-something to show.
+`proxy show` fills in a `SettingsReview`, and `proxy test` fills in a `RoutesReview`. The `gather` method of each class
+queries the hosts, over the SSH connections in `run`. It stores each field as soon as that field is known, so that an
+interrupted command still has something to show.
 
 An *override* is a setting on a host that takes precedence over mesosctl's proxy settings, and differs from them.
 """
@@ -50,7 +50,7 @@ class RoutesReview:
     tools_and_routes: dict[str, tuple[frozenset[str], list[Route]]] = field(default_factory=dict)
     """The names of the installed tools, and each tool's route (direct or through the proxy) to each tested URL."""
     trials: dict[str, list[ProxyTrial]] = field(default_factory=dict)
-    """How each proxy answered a test request."""
+    """How each proxy answered a test request, which the code calls a "trial"."""
     overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
 
     def gather(self, run: Run, urls: Sequence[str]) -> None:

@@ -4,10 +4,11 @@ A *probe* is the shell code that tests one program, such as curl or apt. The pro
 The program fails, and its error message shows which server it tried to reach. Any server other than the URL's own host
 must be a proxy. The code calls the tested URL an *address*.
 
-Each result is a `Route`. It has the `Way` (direct or through the proxy) that the program took, and the way that the
-program should take according to the inventory.
+Each result is a `Route`. A route has two values of the enum `Way` (direct or through the proxy). `way` is what the
+program did, and `declared` is what the inventory requires.
 
-A `ProxyTool` stands for one key in the inventory's `proxy.tools`, and can have probes for several programs.
+The probes are defined by the objects in `TOOLS`. Each of these `ProxyTool` objects stands for one key in the
+inventory's `proxy.tools`, and can have probes for several programs.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ DEFAULT_PORTS = {"http": 80, "https": 443, "git": 9418}
 PROXY_MESSAGE = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
 """Matches the messages of libcurl that name the proxy.
 
-The host is taken from after `over proxy`, because libcurl 8.23 may print the target's address before those words.
+libcurl 8.23 may print the target's address before the words `over proxy`. So the host is taken from after those words.
 """
 SERVER_MESSAGES = (
     re.compile(r"Could not resolve host: (?P<host>\S+)"),
@@ -78,12 +79,12 @@ class Route:
 
     @property
     def wrong(self) -> bool:
-        """Whether the program takes another way than the required one, although it could be configured correctly."""
+        """Whether the program does not take the declared way, and has no excuse for that."""
         return self.declared is not None and self.way not in (self.declared, Way.UNKNOWN) and not self.excuse
 
 
 def list_default_addresses(cluster: Cluster) -> list[str]:
-    """Return the addresses to test by default: the external ones, each entry of no_proxy, and each host."""
+    """Return the addresses to test by default: `EXTERNAL_URLS`, and a URL for each entry of no_proxy and each host."""
     exceptions = cluster.proxy.no_proxy
     names = [name for name in exceptions.hosts if "*" not in name]
     names += [f"www.{domain}" for domain in exceptions.domains]
@@ -137,11 +138,19 @@ def build_routes_script(web_urls: Sequence[str], git_urls: Sequence[str]) -> str
 def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
     """Return the last lines of the shell script, which report the installed programs and then start their probes.
 
+    The lines do these things in order:
+
+    1. Report each program that is installed.
+    2. For each address, start the probes that test one address at a time (phase EACH_ADDRESS).
+    3. Start the probes that test all addresses together (phase ONCE).
+    4. Start the probes that only ask a running service, and need no network namespace (phase ASK_SERVICE).
+    5. Wait for the probes that run in the background.
+
+    A probe's field `call` has the shell statement that starts the probe. If that field is empty, the probe defines a
+    shell function such as `try_curl`, which step 2 calls for each address.
+
     The lines use three shell functions. `has` tests whether a command is installed, `beside` runs a function in the
     background, and `tell` prints a value for mesosctl.
-
-    A probe is started by the shell statement in its field `call`. If that field is empty, the probe defines a shell
-    function such as `try_curl`, which is called for each address.
     """
     commands = dict.fromkeys(probe.command for probe in probes if not _has_path(probe))
     commands_without_call = [probe.command for probe in probes if not probe.call]
@@ -155,8 +164,8 @@ def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
         '\tif has $_tool; then tell tool "$_tool"; fi',
         "done",
         *(_run_if_installed(probe, f"tell tool {probe.name}") for probe in probes if _has_path(probe)),
-        # The programs run in an empty network namespace. If the host cannot create such a namespace, they are not run
-        # at all, because they might really connect to the address.
+        # Steps 2 and 3 run each program in an empty network namespace. If the host cannot create such a namespace,
+        # these steps are skipped, because the programs might really connect to the address.
         "if unshare -n true 2>/dev/null; then",
         "\t_number=0",
         "\tfor _address in $addresses; do",
@@ -211,7 +220,7 @@ def parse_routes(
             if probe.find_proxy:  # This program is not run. Its proxy follows from its settings.
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
-                # The probe named `git://` runs git too, so its messages are reported under `git_urls`.
+                # The probe `git://` also runs git, so the script reports its messages under the name `git`.
                 way, via = infer_way(address, messages.get((probe.name.removesuffix("://"), address), []))
 
             declared = find_declared_way(cluster, host, probe.name, address)
@@ -221,7 +230,7 @@ def parse_routes(
 
 
 def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:
-    """Return the way that a probe's program should take to an address, or None if the inventory leaves it open."""
+    """Return the way that a probe's program should take to an address, or None if either way is acceptable."""
     tool, probe = _find_probe(probe_name)
     # A program that mesosctl does not configure may still get the proxy from a login shell's variables.
     inherits_proxy = probe.reads_variables and shells.TOOL.is_configured_on(cluster, host)
@@ -247,7 +256,8 @@ def _find_probe(name: str) -> tuple[ProxyTool, RouteProbe]:
 def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
     """Return the way and the proxy's address for a result of `RouteProbe.find_proxy`.
 
-    That result is the proxy's address, or "" if the program uses no proxy, or None if the settings do not show it.
+    `proxy` is the proxy's address. It is "" if the program uses no proxy, and None if the program's settings do not
+    show the answer.
     """
     if proxy is None:
         return Way.UNKNOWN, ""
@@ -275,7 +285,7 @@ def infer_way(address: str, lines: Sequence[str]) -> tuple[Way, str]:
 
 
 def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
-    """Return the route if a line states it outright, so that no error message has to be interpreted."""
+    """Return the way and the proxy if a line of the output states them outright, and otherwise None."""
     for line in lines:
         if line.startswith("direct"):
             return Way.DIRECT, ""

@@ -1,10 +1,10 @@
 """Reads the proxy settings that are in force on the hosts, and compares them with the inventory, for `proxy show`.
 
 Each program, such as apt or git, has a `SettingsReader`. The reader supplies the shell code that prints the program's
-settings. It also computes the *declared* values, which the settings should have according to the inventory. A
+settings. The reader also computes the *declared* values, which are the values that the inventory requires. A
 `ProxyTool` stands for one key in the inventory's `proxy.tools`, and can have several readers.
 
-Credentials never appear in the results. A proxy's address has `***` in their place.
+Credentials never appear in the results. In a proxy's address, they are replaced by `***`.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def _compare_settings(
     present: Mapping[str, str],
     declared: Mapping[str, str],
 ) -> Iterator[ToolSetting]:
-    """Yield each setting of one program that is declared or present. The declared ones come first."""
+    """Yield each setting of one program that is declared or present. The declared settings come first."""
     keys = [key for key, value in (*declared.items(), *present.items()) if value]
     for key in dict.fromkeys(keys):
         is_unordered = key in reader.unordered_keys
@@ -137,7 +137,8 @@ def _normalize_value(value: str, *, is_unordered: bool) -> str:
 
 def _compare_agent_settings(cluster: Cluster, agent_proxy: AgentProxy) -> Iterator[ToolSetting]:
     """Yield the variables that a running Mesos agent gives to new tasks, each with its declared value."""
-    # The switch `profile` covers the agent's own variables, and `containers` the variables of Docker tasks.
+    # In the inventory's `proxy.tools`, `profile` turns on the agent's own variables, and `containers` turns on the
+    # variables of Docker tasks.
     tools = cluster.proxy.tools
     for tool, is_on, present in (
         ("agent", tools.profile, agent_proxy.variables),
@@ -147,7 +148,8 @@ def _compare_agent_settings(cluster: Cluster, agent_proxy: AgentProxy) -> Iterat
 
         for key in dict.fromkeys([*declared, *present]):
             value, expected = _hide_login(present.get(key, "")), _hide_login(declared.get(key, ""))
-            # The values look equal once their credentials are hidden, so say that the credentials differ.
+            # Two values that differ only in their credentials look equal once the credentials are hidden. Add a note
+            # for that case.
             if value == expected and present.get(key) != declared.get(key):
                 value += " (another login)"
             yield ToolSetting(tool=tool, key=key, value=value, declared=expected)
@@ -156,7 +158,7 @@ def _compare_agent_settings(cluster: Cluster, agent_proxy: AgentProxy) -> Iterat
 def _hide_login(address: str) -> str:
     """Return an address with `***` in place of its user name and password.
 
-    Everything before the last `@` is hidden, because a password that was written by hand may have any character. The
-    address may also lack its scheme.
+    Everything from the scheme to the last `@` is hidden, because a password that was written by hand may contain any
+    character, even `@`. The address may also lack its scheme.
     """
     return re.sub(r"^(\w+://)?.*@", rf"\1{HIDDEN}@", address)

@@ -1,9 +1,9 @@
 """Tests from the hosts whether the inventory's proxy is reachable and accepts the inventory's credentials.
 
-The test, called a *trial* in the code, does not depend on the proxy settings that the hosts have now. Each host asks
-the proxy for a name that cannot exist (RFC 2606). So no request goes beyond the proxy and its name server, and the test
-needs no internet. Every answer comes from the proxy itself. Even a page such as "host not found" shows that the proxy
-has accepted the credentials.
+The test, called a *trial* in the code, does not depend on the proxy settings that the hosts have now. Each host sends
+the proxy a request for a host name that cannot exist (RFC 2606). So no request goes beyond the proxy and its name
+server, and the test needs no internet. Every answer comes from the proxy itself. Even an error page such as "host not
+found" shows that the proxy has accepted the credentials.
 """
 
 from __future__ import annotations
@@ -23,13 +23,14 @@ from mesosctl.tasks.common.proxy_url import format_login
 TEST_HOST_NAME = "mesosctl.invalid"
 TIMEOUT_SECONDS = 15
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
-"""A package installation that fails with one of these error ids may really have been refused by the proxy."""
+"""The ids of package installation errors whose real cause may be that the proxy has refused the download."""
 ADD_LOGIN_ADVICE = (
     "add the login to the inventory, as in: proxy: {http: URL, https: URL, username: NAME, password: env:VARIABLE}"
 )
-"""The advice shows the whole section, because the inventory may have the short form `proxy: URL`.
+"""The advice for a proxy that requires a login.
 
-That form has no place for more keys.
+The advice shows the whole `proxy` section, because the inventory may have the short form `proxy: URL`, which has no
+place for a user name.
 """
 
 
@@ -69,7 +70,11 @@ def has_failed(trials: Sequence[ProxyTrial]) -> bool:
 
 
 def build_program(proxy: Proxy) -> str:
-    """Return the shell program that sends the test requests. It contains the password."""
+    """Return the shell program that sends the test requests. The program's text contains the password.
+
+    `proxy_trial.sh` defines the function `try_proxy`. Each call of that function sends one request to one proxy, and
+    prints the outcome with the proxy's number.
+    """
     text = render_script(
         "inspection/proxy/proxy_trial.sh", {"seconds": str(TIMEOUT_SECONDS), "ca": "".join(proxy.authorities)}
     )
@@ -82,8 +87,8 @@ def build_program(proxy: Proxy) -> str:
 def parse_trials(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
     """Parse what the shell program printed on a host, and return one result for each proxy address.
 
-    A proxy may have got two requests, with different results. The result that is listed first in the enum `TrialResult`
-    then counts, so a refusal is never hidden.
+    A proxy may have got two requests, with different results. In that case the order of the enum `TrialResult` decides.
+    REFUSED comes first in that enum, so a refusal is never hidden.
     """
     urls = _list_distinct_urls(proxy)
     order = list(TrialResult)
