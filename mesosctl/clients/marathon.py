@@ -1,6 +1,8 @@
 """The client of Marathon's REST API (`/v2/…` of Marathon 1.5) that `mesosctl app` and other commands use.
 
-It works with Apache Marathon, and with the compatible Marathon that comes with mesosctl, which has additional routes.
+The client works with Apache Marathon, and with the compatible Marathon that comes with mesosctl. mesosctl's Marathon
+has additional routes.
+
 Responses are decoded into structs. Only the definition of an app, a pod or a group (a `Spec`) stays plain JSON, so that
 fields of newer Marathon releases are not lost. An `AppOrPod` is such a definition together with its current state.
 
@@ -116,9 +118,7 @@ class MarathonClient:
         return [self._decode_app_or_pod(AppAnswer, app) for app in self._get_list_field("/v2/apps", "apps", query)]
 
     def app(self, id: str) -> AppOrPod:
-        """Return an app with its tasks, deployments, last failure and Marathon's diagnosis of problems. Raises
-        NotFound.
-        """
+        """Return an app with its tasks, deployments, last failure and diagnosis of problems. Raises NotFound."""
         answer = self._get_object(f"/v2/apps{_quote_id(id)}", {"embed": [f"app.{part}" for part in APP_STATE_PARTS]})
         return self._decode_app_or_pod(AppAnswer, answer.get("app"))
 
@@ -238,7 +238,7 @@ class MarathonClient:
         return self._request_change("POST", "/v2/apps", definition, {"force": force})
 
     def update(self, id: str, definition: Spec, *, force: bool = False, whole: bool = False) -> Deployment:
-        """Change an app. Fields that the definition omits keep their values. With `whole`, they get their defaults."""
+        """Change an app. Omitted fields keep their values, or are reset to their defaults if `whole` is set."""
         query = {"force": force, "partialUpdate": not whole}
         return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query)
 
@@ -271,7 +271,9 @@ class MarathonClient:
         self.request("DELETE", f"/v2/queue{quote(absolute(id))}/delay")
 
     def kill(self, tasks: Sequence[str], *, scale: bool = False, force: bool = False) -> None:
-        """Kill tasks. Marathon replaces them, unless `scale` is set, which lowers their apps' numbers of instances."""
+        """Kill tasks. Marathon replaces them, unless `scale` is set: that lowers each app's number of instances
+        instead.
+        """
         self._send_request(
             "POST", "/v2/tasks/delete", {"ids": list(tasks)}, _format_flags({"scale": scale, "force": force})
         )
@@ -288,7 +290,7 @@ class MarathonClient:
         return self._request_change("DELETE", f"/v2/pods{_quote_id(id)}", None, {"force": force})
 
     def kill_pod_instance(self, id: str, instance: str) -> None:
-        """Kill an instance of a pod. It keeps its reservations, and is started again."""
+        """Kill an instance of a pod. The instance keeps its reservations, and is started again."""
         self._send_request("DELETE", f"/v2/pods{_quote_id(id)}::instances/{quote(instance)}")
 
     def update_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
@@ -341,7 +343,7 @@ class MarathonClient:
         """GET a route for one app or pod, or return None if this Marathon does not have the route."""
         try:
             return self._get(kind, path, {"id": id})
-        # Earlier releases of mesosctl answer 403 for an unknown route unless the user is an admin.
+        # An old Marathon of mesosctl answers 403 instead of 404 for an unknown route, unless the user is an admin.
         except (NotFound, Forbidden):
             return None
 
@@ -377,10 +379,10 @@ class MarathonClient:
         *,
         is_repeatable: bool = False,
     ) -> HttpAnswer:
-        """Send a request to one server after another, and return the first response. An error status raises an
-        exception.
+        """Send a request to one server after another, and return the first response.
 
-        Servers that are down or have no leader are skipped. The server that responds is tried first from then on.
+        A response with an error status raises an exception. Servers that are down or have no leader are skipped. The
+        server that responds is tried first from then on.
 
         If the connection breaks during a request other than GET, the server may already have made the change. Such a
         request is therefore not sent to another server, unless `is_repeatable` is set.

@@ -1,9 +1,9 @@
 """A client of the leading Mesos master, for mesosctl's commands.
 
-It lists agents, tasks and frameworks, and makes the operator API calls that take an agent out of service.
+The client lists agents, tasks and frameworks. It also makes the operator API calls that take an agent out of service.
 
-It works with Apache Mesos, and with the compatible master that comes with mesosctl. Only mesosctl's master has the
-routes under `/page/`. If those routes are missing, the methods that use them return empty results.
+The master may be Apache Mesos, or the compatible master that comes with mesosctl. Only mesosctl's master has the routes
+under `/page/`. If those routes are missing, the methods that use them return empty results.
 """
 
 from __future__ import annotations
@@ -58,15 +58,16 @@ class Agent:
     """The part of `total` that no task uses."""
     connected: bool = True
     held: Sequence[Json] = field(default=(), compare=False, repr=False)
-    """The JSON of each resource that is taken, because it is in use, reserved dynamically, or a persistent volume.
+    """The JSON of each resource that is not available to new tasks.
 
-    Each resource's `role` is set to the role of its static reservation, or to `*` if it has none.
+    Such a resource is in use, or is reserved dynamically, or is a persistent volume. Each resource's `role` is set to
+    the role of its static reservation, or to `*` if it has no static reservation.
     """
 
     def value_of(self, name: str) -> str | None:
-        """Return this agent's value of the field that a Marathon constraint names, or None if it has no such value.
+        """Return this agent's value of a field in a Marathon constraint, or None if the agent has no such value.
 
-        The field is either `hostname` or an attribute, such as `rack`.
+        The field `name` is either `hostname` or an attribute, such as `rack`.
         """
         return self.hostname if name in ("hostname", "@hostname") else self.attributes.get(name)
 
@@ -196,8 +197,8 @@ class Master:
     def has_logins(self) -> bool:
         """Check whether the master was started with the flag `logins`, which gives it a file of user accounts.
 
-        Such a master authenticates users itself before it forwards their requests to an agent. The result is also False
-        if an ACL hides the master's flags.
+        Such a master authenticates users itself before it forwards their requests to an agent. If an ACL hides the
+        master's flags, the result is False.
         """
         return "logins" in (self._get_optional("/flags") or {}).get("flags", {})
 
@@ -305,8 +306,8 @@ class Master:
     def _send_to_leader(self, method: str, path: str, body: object = None) -> HttpAnswer:
         """Send a request to each master in turn, and return the leader's response.
 
-        While some masters respond but none leads, keep trying for `ELECTION_SECONDS`. A call may thus arrive twice.
-        That does no harm, because repeating any of these calls has no further effect.
+        While some masters respond but none leads, keep trying for `ELECTION_SECONDS`. Because of these retries, a call
+        may arrive twice. That does no harm, because all of this client's calls are idempotent.
         """
         deadline = time.monotonic() + ELECTION_SECONDS
         while True:
@@ -322,8 +323,8 @@ class Master:
                     server.close()
 
                 if answer.status not in NOT_LEADING:
-                    # Move this master to the front, so that it is tried first from now on. Its sort key is False, and
-                    # the key of all others is True.
+                    # Move this master to the front, so that it is tried first from now on. `url.__ne__` is False for
+                    # this URL and True for all others, and False sorts first.
                     self._masters.sort(key=url.__ne__)
                     return answer
 

@@ -1,7 +1,8 @@
 """Predicts on which agents Marathon could place an instance of an app or a pod.
 
-Commands use the prediction before they stop or move instances, and to explain why an instance does not start. It
-considers only the app's placement constraints, and the scalar resources that the Mesos master reports for each agent.
+Commands use the prediction before they stop or move instances, and to explain why an instance does not start. The
+prediction considers only two things: the app's placement constraints, and the scalar resources that the Mesos master
+reports for each agent.
 """
 
 from __future__ import annotations
@@ -26,8 +27,8 @@ def allowed_agents(
 ) -> tuple[Sequence[Agent], list[str]]:
     """Apply the app's constraints to the `candidates` for one more instance.
 
-    Return the agents that remain, and the text of each constraint that has ruled out an agent, such as `hostname
-    UNIQUE`. `placed` has the agent of each existing instance.
+    Return the agents that remain, and the text of each constraint that has ruled out an agent. An example of such a
+    text is `hostname UNIQUE`. `placed` has the agent of each existing instance.
     """
     allowed = candidates
     limiting_constraints: list[str] = []
@@ -53,9 +54,9 @@ def _allows(constraint: Constraint, agent_value: str | None, placed_values: Sequ
     try:
         return allows(constraint, agent_value, placed_values)
     except (re.error, ValueError):
-        # Apache Marathon accepts Java regular expressions that Python cannot evaluate. Assume that the agent is
-        # allowed. The caller then waits for a replacement to start there, which is safer than killing an instance
-        # without a replacement.
+        # Apache Marathon accepts Java regular expressions that Python cannot evaluate. In that case, assume that the
+        # agent is allowed. A caller that moves an instance will then wait for a replacement. The opposite assumption
+        # would make the caller kill the instance without a replacement, which is worse.
         return True
 
 
@@ -87,9 +88,9 @@ def list_lacking_resources(needs: Mapping[str, float], free: Mapping[str, float]
 
 
 def is_crowded_out(app: AppState, agents: Sequence[Agent]) -> bool:
-    """Check whether one more instance would fit, if only other tasks did not use the resources.
+    """Check whether other tasks are the only reason why one more instance does not fit.
 
-    This is the case if some allowed agents are large enough for the instance, but none of them has enough free
+    This is the case if some allowed agents are large enough for the instance, but none of those agents has enough free
     resources.
     """
     needs = requirements.sum_resources_with_volumes(app)

@@ -1,8 +1,8 @@
 """Finds out what one instance of a Marathon app or pod needs: resources, constraints and Docker images.
 
-Commands use this when they move instances, for example to drain a host. The definition is read as plain JSON. mesosctl
-has a stricter parser for definitions, but it rejects some apps that Apache Marathon accepts, and a drain must move
-those apps too.
+Commands need this information when they move instances, for example to drain a host. This module reads the app's
+definition as plain JSON, instead of using mesosctl's parser for definitions. That parser rejects some apps that Apache
+Marathon accepts, and a drain must move those apps too.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ def why_pinned(app: AppState) -> str:
 def read_constraints(definition: Spec) -> list[Constraint]:
     """Return the placement constraints of an app, of a pod, or of a job's `run` section.
 
-    Apps, pods and jobs store constraints in different fields and formats. This function need not know which kind it was
-    given. It reads all three fields, and at most one of them is present.
+    Apps, pods and jobs each store constraints in a different field and format. A definition has at most one of these
+    three fields, so this function simply reads all three.
     """
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     pod_rules = placement.get("constraints") or ()

@@ -8,11 +8,11 @@ API. An instance of an app or a pod that has persistent volumes is called a *res
     suspended      whether the app was scaled down, so that the instance keeps its volumes without running
     incarnation    a counter that grows each time the instance's task is restarted or crashes
 
-A *hold* keeps a resident stopped. A hold can have a *lease*, which is a time after which the hold ends by itself unless
-the client renews it.
+A *hold* keeps a resident stopped. A hold can have a *lease*: the hold then expires after some time, unless the client
+renews it.
 
-To move an instance, a caller calls `move`, which creates the spare volumes. It then holds the instance, copies the
-data, and calls `switch` and finally `finish`.
+Moving an instance takes five steps. Create the spare volumes with `move`, hold the instance, copy the data, start the
+instance on the copy with `switch`, and release the old volumes with `finish`.
 """
 
 from __future__ import annotations
@@ -143,7 +143,10 @@ class Residents:
         self._post_action(instance, "rename", {"hostname": hostname})
 
     def start_over(self, instance: str, host: str, reason: str) -> None:
-        """Give up the instance's volumes on the agent `host`, and give it new volumes. It is held until `release`."""
+        """Replace the instance's volumes on the agent `host` with new, empty volumes, and hold the instance.
+
+        The hold lasts until `release` is called, so the caller can fill the new volumes before the instance starts.
+        """
         self._post_action(instance, "start-over", {"host": host, "reason": reason})
 
     def note_filled(self, instance: str) -> None:
@@ -162,16 +165,17 @@ class Residents:
         """
         with self.hold_with_lease(instance, reason) as resident:
             yield resident
-            # A renewal includes the instance's incarnation. Marathon refuses it if the incarnation has changed, which
-            # means that a task has started.
+            # Renew the hold once more, only as a check. The request includes the instance's incarnation from the start
+            # of the block. If a task has started since then, the incarnation has changed, and Marathon refuses the
+            # request.
             self._post_action(instance, "hold", _make_renewal(resident, reason))
 
     @contextmanager
     def hold_with_lease(self, instance: str, reason: str) -> Iterator[Resident]:
         """Stop the instance, yield it, and renew its hold until the `with` block ends. Then release the hold.
 
-        Unlike `keep_stopped`, this does not check that no task has started in the meantime. Use it for a block that
-        ends with `switch`, which makes that check itself.
+        Unlike `keep_stopped`, this method does not check afterwards whether a task has started in spite of the hold.
+        Use this method for a block that ends with `switch`, because `switch` makes that check itself.
         """
         try:
             # Request the hold again before each poll, so that its lease does not expire while the task is stopping.
@@ -234,9 +238,11 @@ class Residents:
         self._post_action(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
-        """Give up the instance's volumes on the agent with this host name.
+        """Abandon the instance's volumes on the agent with this host name.
 
-        If the instance has no volumes on another agent, the app gets new, empty volumes.
+        During a move, the instance continues on the other agent if its volumes there are up to date. Otherwise Marathon
+        replaces the instance with a new one, which starts with empty volumes. Unlike `start_over`, this method sets no
+        hold.
         """
         with suppress(NotFound):
             self._post_action(instance, "give-up", {"host": host})
@@ -297,7 +303,7 @@ class Residents:
         return resident
 
     def _post_action(self, instance: str, name: str, call: dict[str, Any]) -> None:
-        """Send one action for an instance to Marathon. `name` is the action, such as `hold`, and `call` is the body."""
+        """Send one action for an instance to Marathon. `name` is the action, such as `hold`."""
         try:
             self._retry_during_election(
                 lambda: self._marathon.request("POST", _build_action_path(instance, name), call)
@@ -315,7 +321,10 @@ class Residents:
 
 
 def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -> list[Resident]:
-    """Return the instances whose only up-to-date volumes are on one agent. `hostnames` are that agent's names."""
+    """Return the instances that are tied to a given agent, because only that agent has their up-to-date volumes.
+
+    `hostnames` lists all names of that agent's host.
+    """
     on_host = [resident for resident in residents if resident.site and resident.site.host in hostnames]
     return [resident for resident in on_host if not _can_return_to_original(resident)]
 
@@ -323,7 +332,8 @@ def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -
 def _can_return_to_original(resident: Resident) -> bool:
     """Check whether an instance that is being moved can still return to its original volumes.
 
-    It can if it has switched to the copy but has never run there. The original volumes are then still up to date.
+    That is possible if the instance has switched to the copy, but has never run there. The original volumes are then
+    still up to date.
     """
     return resident.awaits_first_start and resident.stopped
 

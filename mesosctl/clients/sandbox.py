@@ -133,7 +133,7 @@ class Tail:
             lines += self._split_lines(data)
 
     def end(self) -> list[str]:
-        """Finish reading. Return a list with the file's last line if that line has no newline, and otherwise []."""
+        """Finish reading. If the file ends without a newline, return that last line in a list. Otherwise return []."""
         rest = self._partial_line + self._decoder.decode(b"", final=True)
         self._partial_line = ""
         return [rest] if rest else []
@@ -175,8 +175,9 @@ class Tail:
         raise SandboxError(f"has no sandbox for {self.instance.task}; it may have been deleted", where=self._server.url)
 
     def _parse_response(self, answer: HttpAnswer) -> Json:
-        """Return the JSON object in an agent's response. Raises SandboxError for an error status or any other
-        content.
+        """Return the JSON object in an agent's response.
+
+        Raises SandboxError if the response has an error status, or is not a JSON object.
         """
         if answer.status in (401, 403):
             raise SandboxError(

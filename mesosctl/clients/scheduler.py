@@ -94,8 +94,9 @@ class TransientFramework:
             raise MesosctlError(f"the master refuses {kind}: {answer.body.decode(errors='replace').strip()}")
 
     def _subscribe(self) -> http.client.HTTPResponse:
-        """Send SUBSCRIBE to each master until the leader accepts it. Return the response, whose body streams the
-        events.
+        """Send SUBSCRIBE to each master until the leader accepts it, and return the leader's response.
+
+        The body of that response is the stream of events.
         """
         failure = MesosctlError("no master leads")
         for url in self._masters:
@@ -117,10 +118,10 @@ class TransientFramework:
         raise failure
 
     def _read_events(self, answer: http.client.HTTPResponse) -> None:
-        """Queue each event of the response, and then an error event when the response ends. This runs in its own
-        thread.
+        """Put each event of the response into the queue. When the response ends, add an error event.
 
-        In the response, each event consists of its length, a line break, and its JSON.
+        This method runs in its own thread. In the response, each event consists of its length, a line break, and its
+        JSON.
         """
         with suppress(OSError, ValueError, http.client.HTTPException), answer:
             while length := answer.readline().strip():

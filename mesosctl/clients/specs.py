@@ -33,7 +33,8 @@ OWN_LABELS = (RESTARTED, SUSPENDED, KEPT_VOLUMES)
 
 - `RESTARTED` has the time of a pod's last restart.
 - `SUSPENDED` marks an app that a rollback or a restore has scaled to zero.
-- `KEPT_VOLUMES` records volumes that a failed release had added or enlarged, and that its rollback has kept.
+- `KEPT_VOLUMES` is set by the rollback of a failed deployment. If that deployment had added or enlarged volumes, the
+  rollback keeps those volumes, and lists them in this label.
 """
 _SELECTOR_TERM = re.compile(r"((?:\\.|[^\s=!,\\])+)\s*(?:(==|!=)((?:\\.|[^,\\])+)|(in|notin)\s*\(([^)]*)\))?")
 """Matches one term of a label selector: `NAME`, `NAME==VALUE`, `NAME!=VALUE`, `NAME in (A,B)` or `NAME notin (A,B)`.
@@ -48,7 +49,7 @@ def is_pod(spec: Spec) -> bool:
 
 
 def has_volumes(spec: Spec) -> bool:
-    """Check whether an app or a pod has persistent volumes, which Marathon releases when it is destroyed."""
+    """Check whether an app or a pod has persistent volumes. Destroying the app or pod would release those volumes."""
     section = spec if is_pod(spec) else spec.get("container") or {}
     volumes = section.get("volumes")
     return any("persistent" in volume for volume in volumes or ())
@@ -104,12 +105,14 @@ def is_suspended_by_rollback(spec: Spec) -> bool:
 def build_replacement(present: Spec, spec: Spec) -> Spec:
     """Return the definition to send to Marathon when the user's new `spec` replaces the `present` definition.
 
-    The result inherits some values from `present`. It inherits the number of instances, unless `spec` states a number.
-    It inherits the `role`, which newer Marathons assign by themselves. It also inherits `OWN_LABELS`, because removing
-    a label would restart the app.
+    The result is `spec`, with three values taken over from `present`:
 
-    If a rollback has suspended the present definition, the replacement resumes the app. The result then inherits no
-    labels, and has one instance unless `spec` states a number.
+    - The number of instances, unless `spec` states a number.
+    - The `role`, because newer Marathons assign a role by themselves.
+    - The `OWN_LABELS`, because removing a label would restart the app.
+
+    There is one exception. If a rollback has suspended the app, the replacement resumes it. No labels are taken over in
+    that case, and the default number of instances is 1.
     """
     spec = without_labels(definition_of(spec), *OWN_LABELS)
     resumes = is_suspended_by_rollback(present)
@@ -129,8 +132,8 @@ def list_group_members(group: Spec) -> list[Definition]:
     """
     from mesosctl.definitions.files import Definition, assign_id
 
-    # `Definition` takes the name of the JSON's source, and recognizes a group by its field `groups`. `assign_id` makes
-    # the ids of the members absolute.
+    # The first argument of `Definition` names the source of the JSON. A definition only counts as a group if it has the
+    # field `groups`, so make sure that the field exists. `assign_id` makes the ids of the group's members absolute.
     return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
 
 
@@ -177,8 +180,8 @@ def fetch_definition(marathon: MarathonClient, id: str) -> Spec:
 def state_of(marathon: MarathonClient, spec: AppOrPod, queue: Sequence[QueueAnswer] = ()) -> AppState:
     """Return the state of an app or a pod.
 
-    `queue` is Marathon's launch queue. Marathon's report on a pod does not list its deployments, so they are fetched
-    separately.
+    `queue` is Marathon's launch queue. For a pod, the deployments are fetched separately, because Marathon's report on
+    a pod does not list them.
     """
     return build_states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
 
@@ -230,7 +233,7 @@ def destroy(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
 
 def kill(marathon: MarathonClient, id: str, instance: Instance) -> None:
     """Kill an instance. Marathon replaces it, and its volumes stay."""
-    # Only an instance of a pod has `containers`. Its `task` is then the id of the instance.
+    # Only an instance of a pod has `containers`. For such an instance, the field `task` holds the instance's id.
     if instance.containers:
         marathon.kill_pod_instance(id, instance.task)
     else:
