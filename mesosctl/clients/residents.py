@@ -119,8 +119,8 @@ class Residents:
         host name `host`, or on any agent if `host` is empty. `reason` says why the instance is held, and `seconds` is
         the length of the lease.
         """
-        call = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
-        document = self._marathon.request("POST", PATH, call)
+        body = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
+        document = self._marathon.request("POST", PATH, body)
         return decode_answer(document, Resident, self._marathon.url)
 
     def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
@@ -302,11 +302,11 @@ class Residents:
             raise NotFound(f"the instance {instance} was removed meanwhile", fix="run this again")
         return resident
 
-    def _post_action(self, instance: str, name: str, call: dict[str, Any]) -> None:
+    def _post_action(self, instance: str, name: str, body: dict[str, Any]) -> None:
         """Send one action for an instance to Marathon. `name` is the action, such as `hold`."""
         try:
             self._retry_during_election(
-                lambda: self._marathon.request("POST", _build_action_path(instance, name), call)
+                lambda: self._marathon.request("POST", _build_action_path(instance, name), body)
             )
         # The client raises `Exists` for any status 409. Here it means a conflict with the instance's current state.
         except Exists as conflict:
