@@ -3,9 +3,10 @@
 Nothing in this folder imports a component. This module has the small helpers: for users, for host names and for
 ZooKeeper's URL.
 
-A host can have two addresses. `host.entry` is the name or address under which the inventory lists the host, and it may
-work only from the machine that runs mesosctl. `host.address` is what the other hosts connect to. `host.place` says how
-mesosctl found `host.address`, and is None if it simply took the entry.
+The inventory is the YAML file that describes the cluster. `host.entry` is the name or address under which the inventory
+lists a host, and it may work only from the machine that runs mesosctl. `host.address` is what the other hosts connect
+to. `host.place` records how mesosctl determined that address, for example by a DNS lookup. It is None if `host.address`
+is simply the entry.
 """
 
 from __future__ import annotations
@@ -56,8 +57,9 @@ def configuration_directory(cluster: Cluster) -> str:
 def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
     """Return the name under which a host's agent registers with the master.
 
-    The agent's flag `hostname` takes precedence. Otherwise, choose a name or address that the other hosts can use. If
-    mesosctl writes the hosts' names into /etc/hosts (`hosts_file`), the host's name in the inventory normally works.
+    The agent's flag `hostname` takes precedence. Otherwise the result is a name or address that the other hosts can
+    use. With the setting `hosts_file`, mesosctl writes all hosts' names into /etc/hosts, so `host.name` normally works.
+    Without that setting, only a name in DNS or an address works.
     """
     if hostname_flag := cluster.agent(host).flags.get("hostname"):
         return hostname_flag
@@ -100,7 +102,8 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
 def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
     """Return the ZooKeeper credentials that own the data of Mesos and Marathon, each as `user:password`.
 
-    The credentials that are in use come first. There are more only while the password is being replaced.
+    Normally there is one result. While the password is being replaced there are several, and the credentials in use
+    come first.
     """
     zookeeper = cluster.zookeeper
     logins = (zookeeper.credentials, *zookeeper.other_logins) if zookeeper.credentials else ()
@@ -110,7 +113,7 @@ def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
 def has_generated_credentials(cluster: Cluster) -> bool:
     """Return whether mesosctl generated the ZooKeeper credentials itself, as it does for a secured cluster."""
     login = cluster.zookeeper.credentials
-    # The vault holds the generated certificates and passwords.
+    # `cluster.vault` has the secrets that mesosctl has generated, and `vault.zookeeper` is the ZooKeeper password.
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)
 
 

@@ -5,8 +5,13 @@ restore the configuration together with the programs. For that, an upgrade copie
 before changing the file for the first time.
 
 A `Resource` is one desired state on a host, such as a file. Its `notify` lists the services that restart if the
-resource changes. The functions here return `Command` resources, which run the shell functions of `former_version.sh` on
-the host.
+resource changes. The functions here return `Command` resources, whose shell code `apply` runs if `check` fails. That
+code consists of the script `former_version.sh`, followed by a call of one of its functions:
+
+    former_complete             tests whether everything is saved already
+    former_keep                 saves the files and the package versions
+    former_is_back SERVICE      tests whether a service's files equal their saved copies
+    former_bring_back SERVICE   restores a service's files
 """
 
 from __future__ import annotations
@@ -46,6 +51,8 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
         services = [name for name in resource.notify if name != "apt-lists"]
         services_by_path.setdefault(resource.path, ",".join(services) or NO_SERVICE)
 
+    # The script gets two variables. `wanted` has a word `PATH:SERVICE,SERVICE` for each file, and `versions` has a word
+    # `NAME=VERSION` for each package.
     paths_with_services = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
     script = f"wanted={sh(paths_with_services)} versions={sh(versions)}\n{_load_script()}"
@@ -78,8 +85,8 @@ def make_restore_commands(services: Sequence[str]) -> list[Command]:
 def make_discard_command() -> Command:
     """Return the command that deletes the saved files.
 
-    The command deletes the list of saved files first. So if it is interrupted, a rollback cannot mistake the remaining
-    files for a complete backup.
+    The command first deletes the file `paths`, which lists the saved files. So if the command is interrupted, a
+    rollback cannot mistake the remaining files for a complete backup.
     """
     return Command(
         name="removal of the files kept for a rollback",

@@ -27,11 +27,14 @@ def make_request_command(
 ) -> str:
     """Return a sh command that sends a GET or POST request, and prints the response with its headers.
 
-    `credential` is bash code that sets `$head` to a header line, such as the result of `make_basic_auth_command`. The
-    header's content then appears on no command line. `body` is JSON on one line, and makes the request a POST.
+    The command writes the request with printf. With `tls`, it pipes the request into openssl, and otherwise it uses
+    bash's /dev/tcp. It removes the carriage returns from the response.
+
+    `credential` is not a password but bash code, such as the result of `make_basic_auth_command`. That code must set
+    the variable `$head` to a header line, so that the password appears on no command line. `body` is JSON on one line,
+    and makes the request a POST.
     """
-    # With a credential, the request's format gets a `%s` among the headers, and printf gets `$head` as the argument for
-    # it.
+    # With a credential, printf inserts `$head` at a `%s` among the headers.
     headers_format, credential_argument = ("%s", ' "$head"') if credential else ("", "")
     request = f"printf 'GET {path} HTTP/1.0\\r\\n{headers_format}\\r\\n'{credential_argument}"
     if body:

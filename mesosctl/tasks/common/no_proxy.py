@@ -1,13 +1,13 @@
 """Formats the list of names and addresses that bypass the HTTP proxy, in the syntax of each tool.
 
-The inventory's `proxy.no_proxy` lists hosts, domains and networks. mesosctl adds the cluster's own hosts ("nodes"). For
-shells and tasks it also adds the clouds' metadata services, the DNS zones of apps, and the network of the apps' virtual
-IPs (`cluster.names.network`).
+The key `proxy.no_proxy` in the inventory (the cluster's YAML file) lists hosts, domains and networks. mesosctl adds the
+"nodes", which are the cluster's own hosts. For shells and tasks it also adds the clouds' metadata services, the DNS
+zones of apps, and the network of the apps' virtual IPs (`cluster.names.network`).
 
 The tools differ, as measured with curl 7.88, wget 1.21, Python 3.11 and Java 17. In curl, wget and Go, a name also
-matches its subdomains, but older tools need a leading dot for that. Only curl, requests and Go understand networks, so
-the nodes' addresses are listed one by one for all other tools. Java supports `*` at either end of a name, but no
-networks.
+matches its subdomains, but older tools need a leading dot for that. Only curl, requests and Go understand networks. For
+the sake of the other tools, the nodes' addresses are listed one by one. Java supports `*` at either end of a name, but
+no networks.
 """
 
 from __future__ import annotations
@@ -43,10 +43,10 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 @once_per_cluster
 def list_exact_hosts(cluster: Cluster) -> tuple[str, ...]:
-    """Return the names and addresses that are matched literally: `no_proxy.hosts`, and the cluster's hosts.
+    """Return the names and addresses that are matched literally: `no_proxy.hosts`, and the nodes.
 
-    If `no_proxy.nodes` is off, the cluster's hosts are normally left out. But a host whose address is in one of the
-    `no_proxy` networks is still listed, because wget and urllib do not support networks.
+    If the inventory turns `no_proxy.nodes` off, the nodes are normally left out. But a node whose address is in one of
+    the `no_proxy` networks is still listed, because wget and urllib do not support networks.
     """
     names = list(cluster.proxy.no_proxy.hosts)
     for host in cluster.hosts:
@@ -76,7 +76,9 @@ def list_declared(cluster: Cluster) -> tuple[str, ...]:
 
 @once_per_cluster
 def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
-    """Return the names and addresses of the nodes, unless the inventory's `no_proxy` covers them by name or network."""
+    """Return the nodes' names and addresses, except those that the inventory's `no_proxy` lists or has a network
+    for.
+    """
     return tuple(
         name
         for name in list_exact_hosts(cluster)

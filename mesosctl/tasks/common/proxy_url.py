@@ -67,6 +67,7 @@ def list_package_manager_variables(cluster: Cluster) -> tuple[tuple[str, str], .
     """Return the proxy variables for a package manager that mesosctl starts.
 
     Login shells get these variables from /etc/profile.d. Commands that run through ssh and sudo do not read that
-    folder, so mesosctl must pass the variables explicitly.
+    folder, so mesosctl must pass the variables explicitly. The result is empty if the inventory turns the proxy off for
+    package managers (`proxy.tools.packages`).
     """
     return list_variables(cluster) if cluster.proxy.tools.packages else ()

@@ -3,9 +3,8 @@
 The five are the master, the agent, Marathon, the ingress (a load balancer) and `names` (DNS names for apps). A
 "release" is one version of the runtime, as it is installed on a host.
 
-Each service also has a module that configures it (a "component"). The programs are declared here instead of in those
-modules, to avoid an import cycle. The components import the code that builds a release and the code that lists
-Marathon's accounts, and both of those need the list of all programs.
+Each service also has its own module, which configures it. Declaring the programs in those modules would create an
+import cycle: they import helpers that need the list of all programs, such as the code that builds a release.
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
 """Keeps Docker's bridge from choosing a network that overlaps addresses of other machines.
 
 The bridge gets a route for its whole network. That route "hides" every other machine with an address in the network,
-because the host can no longer reach it. Docker avoids only networks for which the host has a route, and newer versions
-avoid only directly connected networks. So by default, Docker cuts the host off from anything in 172.17.0.0/16 that lies
-behind a gateway.
+because the host can no longer reach that machine. When Docker chooses the network, older versions avoid every network
+for which the host has a route. Newer versions avoid only directly connected networks. So by default, Docker cuts the
+host off from anything in 172.17.0.0/16 that lies behind the default gateway.
 
 Before the engine starts, this module predicts Docker's choice from the `Facts` that the host has reported about itself.
-That choice may hide another host of the cluster, a proxy or a name server. If so, the module chooses a different
-network, and sets it as `bip` (bridge IP) in daemon.json.
+That choice may hide a "needed address": another host of the cluster, a proxy or a name server. If so, the module
+chooses a different network, and sets it as `bip` (bridge IP) in daemon.json.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ BRIDGE_SETTINGS = ("bip", "bridge", "fixed-cidr", "default-address-pools")
 
 
 def resources(cluster: Cluster, facts: Facts) -> list[File]:
-    """Return daemon.json with the setting `bip` added, or nothing if the bridge needs no other network."""
+    """Return the file daemon.json with the setting `bip` added, or nothing if Docker may choose the network itself."""
     settings = _read_settings(facts)
     network = choose_bridge_network(cluster, facts)
     if settings is None or network is None:
@@ -76,7 +76,7 @@ def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
 
 
 def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
-    """Map each harmful Docker network to descriptions of the needed addresses that it hides.
+    """Return the needed addresses that Docker's bridges hide, as descriptions for messages, by the bridge's network.
 
     If the engine is not running, predict which network Docker would choose by itself when it starts.
     """
@@ -152,8 +152,8 @@ def _collect_inventory_addresses(cluster: Cluster) -> Mapping[IPv4Address, str]:
 def _read_settings(facts: Facts) -> dict[str, Any] | None:
     """Return the settings in daemon.json, or None if they cannot be relied on.
 
-    That is the case if the file is not valid, or if the engine's command line may configure the bridge. A host reports
-    the file's text here only while its engine is not running.
+    They cannot be relied on if the file is not valid, or if flags on the engine's command line may configure the
+    bridge. `facts.network.daemon_json` has the file's text only while the engine is not running.
     """
     try:
         settings = daemon_json.parse(facts.network.daemon_json)

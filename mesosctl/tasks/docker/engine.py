@@ -53,9 +53,9 @@ def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 
     package_names = list_engine_packages(find_engine_origin(cluster, facts), facts)
     if package_names and facts.package_manager:
-        # To save time, mesosctl installs packages with `may_go_early` in one batch, ahead of other resources. But
-        # installing this package starts the engine. So that is allowed only if no repository and no settings have to be
-        # in place first.
+        # To save time, mesosctl installs all packages with `may_go_early` in one batch, before any other resource. But
+        # installing Docker's package also starts the engine. So the package may go early only if it comes from the
+        # distribution, and no settings have to be written first.
         may_go_early = find_engine_origin(cluster, facts) == "os" and not desired
         proxy = list_package_manager_variables(cluster)
         desired.append(
@@ -99,9 +99,7 @@ def list_engine_packages(origin: str, facts: Facts) -> tuple[str, ...]:
 
 
 def list_needed_kernel_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
-    """Return the kernel package that is installed together with an agent's engine, or () if no such package is
-    needed.
-    """
+    """Return the kernel package that is installed together with an agent's engine, or () if none is needed."""
     return _list_kernel_packages(facts) if find_engine_origin(cluster, facts) == "docker" else ()
 
 
@@ -127,5 +125,6 @@ def _list_kernel_packages(facts: Facts) -> tuple[str, ...]:
     if rhel_release < 10:
         return ()
 
+    # The result is, for example, `kernel-64k-modules-extra-6.12.0-55.el10`.
     flavour = f"uek{variant}" if is_oracle_kernel else variant
     return ("-".join(filter(None, ("kernel", flavour, "modules-extra", kernel))),)

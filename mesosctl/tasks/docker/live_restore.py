@@ -2,16 +2,21 @@
 
 A running daemon can reload this setting, so turning it on stops no container. The setting is in daemon.json, which
 belongs to the operator, so mesosctl never overrides a value that the operator has set. When mesosctl adds the setting
-itself, it creates a marker file to remember that. The shell functions in `live_restore.sh` make these decisions on the
-host, because a new host has no engine yet when mesosctl plans its changes.
+itself, it creates a marker file to remember that. On hosts without the permanent setting, the module `restart` turns
+live-restore on just for the duration of a restart.
 
 With live-restore, Docker does not stop its containers when the host shuts down, so the containers would be killed
 abruptly. A systemd drop-in therefore turns the setting off again at shutdown.
 
-On hosts without the permanent setting, the module `restart` turns it on just for the duration of a restart.
+`Facts` are what the host has reported about itself. A `Resource` is one desired state on a host. A `Command` is a
+resource made of shell code: `apply` runs if `check` fails, and `mesosctl reset` runs `revert` if `revert_if` succeeds.
 
-A `Resource` is one desired state on a host. A `Command` is a resource made of shell code: `apply` runs if `check`
-fails, and `mesosctl reset` runs `revert` if `revert_if` succeeds. `Facts` are what the host has reported about itself.
+A new host has no engine yet when the facts are gathered. So the decisions are made later, on the host, by these
+functions of `live_restore.sh`:
+
+    is_settled_for_good   tests whether nothing is left to do
+    turn_on_for_good      adds the setting, and has the daemon reload it
+    remove_own_setting    removes the setting, if mesosctl has added it
 """
 
 from __future__ import annotations
@@ -139,8 +144,10 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
 def _build_daemon_reload(engine: DockerFacts) -> Command:
     """Return the command that runs `systemctl daemon-reload` after the drop-in has been added or removed.
 
-    Other unit files get this reload by marking their service as changed. That would not do here, because the next run
-    of mesosctl would restart the changed service, Docker.
+    mesosctl normally triggers this reload by marking the unit's service as changed. But it also restarts changed
+    services, and Docker must not be restarted for this drop-in.
+
+    The check succeeds if systemd has loaded the drop-in exactly when the file exists.
     """
     is_loaded = _build_drop_in_test(engine)
     return Command(

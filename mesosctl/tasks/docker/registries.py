@@ -1,12 +1,16 @@
 """Configures Docker's registry mirrors, and the CA certificates of private registries.
 
 These settings are made on agents, and need no restart of Docker. The mirrors are listed in daemon.json, which belongs
-to the operator. mesosctl therefore adds and removes only its own mirrors, and keeps a list of them on the host. The
-shell functions in `mirrors.sh` write daemon.json, and make a running daemon reload it.
+to the operator. mesosctl therefore adds and removes only its own mirrors, and keeps a list of them on the host.
 
-`DockerFacts` are what a host has reported about its engine. `config` is the path of daemon.json, and `settings` is that
-file's text. `own_mirrors` is mesosctl's list of its mirrors, or None if the host has no such list. In the inventory,
-`authorities` are CA certificates.
+The functions return "resources", which are desired states on a host. A `FileCommand` is a resource made of shell code:
+`apply` runs if `check` fails, and `mesosctl reset` runs `revert`. That code calls two functions of `mirrors.sh`.
+`has_mirrors` tests whether everything is up to date. `set_mirrors` writes daemon.json, and makes a running daemon
+reload it.
+
+`DockerFacts` are what a host has reported about its engine. Their field `config` is the path of daemon.json, and
+`settings` is that file's text. `own_mirrors` is mesosctl's list of its mirrors, or None if the host has no such list.
+`docker.authorities` and `proxy.authorities` are CA certificates from the inventory, the cluster's YAML file.
 """
 
 from __future__ import annotations
@@ -44,8 +48,9 @@ file.
 
 
 def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """Return a file of CA certificates for each registry, and undo the files of registries that have left the
-    inventory.
+    """Return a file of CA certificates for each registry in the inventory.
+
+    If mesosctl has written such a file for a registry that is no longer listed, that file is reverted.
     """
     pem_by_path = _collect_ca_certificates(cluster)
     ca_path_pattern = re.compile(CA_PATH_TEMPLATE.format("[^/]+"))
@@ -152,10 +157,13 @@ def _find_settings_error(engine: DockerFacts) -> str:
 
 
 def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
-    """Return a line of shell that sets the input variables of mirrors.sh, which that file's header explains.
+    """Return a line of shell that sets the input variables of mirrors.sh.
 
     `text` is the current content of daemon.json. `declared` has the mirrors that the inventory asks for, and `recorded`
     has the mirrors that mesosctl has added earlier. In the new file, mesosctl's mirrors come before the operator's own.
+
+    The variable `before` is the checksum of `text`, from which all other variables were computed. `own` is mesosctl's
+    new list of its mirrors. The remaining variables are explained below.
     """
     settings = daemon_json.parse(text)
     current_mirrors: list[str] = settings.get(MIRRORS_KEY) or []

@@ -1,13 +1,15 @@
 """Decides where an agent's Docker packages come from, and adds Docker's repository to apt, dnf or yum if needed.
 
-This implements the chapter "Add docker.repo for yum" of docs/install-guide.md. That chapter goes back to
+This implements the chapter "Add docker.repo for yum" of docs/install-guide.md. The chapter was first written for
 yum.dockerproject.org, which was shut down in 2020 and replaced by download.docker.com.
 
 With apt, the host fetches the signing key itself, using apt's downloader and thus apt's proxy. If the host already has
-an apt source for the same repository, mesosctl uses that source, because apt refuses two such sources with different
-keys. The file formats are described in sources.list(5) and dnf.conf(5).
+an apt source for the same repository, mesosctl adds none, because apt refuses a repository that is listed twice with
+different keys. The file formats are described in sources.list(5) and dnf.conf(5).
 
 `Facts` are what a host has reported about itself, and a `Resource` is one desired state on the host, such as a file.
+`FileReverted` undoes what mesosctl has written to a file. `notify=("apt-lists",)` refreshes apt's package lists if the
+file changes.
 """
 
 from __future__ import annotations
@@ -120,9 +122,9 @@ def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]
     """Return the address of Docker's repository for a host, and the URL of its signing key.
 
     For apt, the address is followed by the suite and the component. For rpms, the address contains the OS's major
-    release, because Docker's repository has a folder for each. yum's variable `$releasever` cannot be used for that. It
-    is `7Server` on RHEL 7, and includes the minor release if the host is pinned to one (`subscription-manager release
-    --set`, /etc/dnf/vars).
+    release, because Docker's repository has a folder for each major release. yum's variable `$releasever` would not
+    always give that number. It is `7Server` on RHEL 7, and includes the minor release on a host that is pinned with
+    `subscription-manager release --set` or /etc/dnf/vars.
     """
     docker = cluster.docker
     if facts.package_manager == "apt":
@@ -137,8 +139,8 @@ def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]
 def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     """Return the folder below `linux/` in Docker's repository that has the host's rpms.
 
-    Rebuilds of RHEL, such as Rocky Linux, normally use `centos`. But for release 8, that folder ends with Docker
-    26.1.3. So a new installation on release 8 uses `rhel`, which is still maintained.
+    Rebuilds of RHEL, such as Rocky Linux, normally use `centos`. But for release 8, that folder has no version newer
+    than Docker 26.1.3. So a new installation on release 8 uses `rhel`, which is still maintained.
     """
     if facts.os_id == "fedora":
         return "fedora"
@@ -155,8 +157,8 @@ def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     if engine.path and engine.uses_centos_8_folder:
         return "centos"
 
-    # Earlier releases of mesosctl always used `centos` here. So the operator's mirror of the repository may have only
-    # that folder.
+    # An operator's mirror of the repository may have only the folder `centos`, because earlier releases of mesosctl
+    # always used that folder on release 8.
     is_mirror = cluster.docker.repository.rstrip("/") != DockerSettings().repository
     return "centos" if is_mirror else "rhel"
 
@@ -188,7 +190,10 @@ def _without_scheme(address: str) -> str:
 
 
 def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """Return the resources that add the repository to apt: CA certificates, the signing key and the source."""
+    """Return the resources that add the repository to apt: CA certificates, the signing key and the source.
+
+    When they are undone, the key is deleted only if no remaining apt source refers to it.
+    """
     address = _apt_address(cluster, facts)
     _, key = locate_repository_and_key(cluster, facts)
     content = render(APT_SOURCES_FILE, AptEntry(APT_KEY_FILE, address, facts.os_codename, cluster.docker.channel))

@@ -5,21 +5,23 @@ if the setting `live-restore` is on in daemon.json, and a running daemon can rel
 restore"). daemon.json belongs to the operator, so this module turns the setting on only for the restart. (The module
 `live_restore` can turn it on permanently.)
 
-On an agent of Apache Mesos, Docker tasks fail at a restart even with live-restore. There, this module stops the tasks'
-old containers after the restart, so that new tasks can replace them.
+An agent of Apache Mesos reports its Docker tasks as failed at a restart, even with live-restore. On such an agent, this
+module stops the tasks' old containers after the restart, so that new tasks can replace them.
 
 The module returns "resources", which are steps that run on the host. An `AroundRestart` runs its `apply` if its `check`
 fails. An `Obstacle` prevents the restart if its `check` fails. Their shell code uses these names, most of them from
 `restart.sh` and `tasks_restart.sh`:
 
-    due               tests whether a restart is pending
-    answers           tests whether the daemon responds
-    keep_containers   records which containers run, and turns live-restore on
-    prepared          tests whether this run has already called `keep_containers`
-    settle            waits for the containers after the restart, and restores daemon.json
-    $R                a folder that exists from `keep_containers` until `settle`
-    $T                a folder that exists from `hold_tasks` until `release_tasks`
-    $w                1 if the host may be changed, and 0 in a dry run
+    due                 tests whether a restart is pending
+    answers             tests whether the daemon responds
+    live_restore true   tests whether live-restore is on
+    keep_containers     records which containers run, turns live-restore on, and creates the folder $R
+    prepared            tests whether this run has already called `keep_containers`
+    settle              waits for the containers after the restart, restores daemon.json, and deletes $R
+    hold_tasks          stops the agent, and creates the folder $T
+    tasks_held          tests whether this run has already called `hold_tasks`
+    release_tasks       stops the tasks' old containers, starts the agent, and deletes $T
+    $w                  1 if the host may be changed, and 0 in a dry run
 """
 
 from __future__ import annotations
@@ -82,8 +84,8 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
 def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:
     """Return the restart of Docker, between the two steps that replace the agent's Docker tasks.
 
-    The first step, `hold_tasks`, stops the agent if mesosctl manages its service. The second step, `release_tasks`,
-    stops the tasks' old containers and starts the agent again.
+    The agent is stopped and started only if mesosctl manages its service. Otherwise the shell variable `agent` is
+    empty.
     """
     # `strangers` lists the services that run on the host, but were not started by mesosctl.
     is_ours = AGENT_SERVICE in facts.mesos.installed and AGENT_SERVICE not in facts.mesos.strangers
@@ -112,8 +114,9 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
 
     reason = explain_unavailable_live_restore(engine)
     if not reason:
-        # There is nothing to do if no restart is due. Nor is there if live-restore is on and this run has recorded the
-        # running containers. A dry run never records them, so it tests only live-restore.
+        # The check succeeds, and the step is skipped, if no restart is due. It also succeeds if live-restore is on and
+        # this run has already recorded the running containers. A dry run never records the containers, so in a dry run
+        # it is enough that live-restore is on.
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {kept} keep running",
             check=f'{preamble}! due || {{ live_restore true && {{ [ "$w" = 0 ] || prepared; }}; }}',
