@@ -70,8 +70,8 @@ def unpack_json_object(word: str) -> dict[str, Any]:
 def unpack_ok_response(word: str) -> object:
     """Return the JSON in a response from `pack_output`, or None if its status is not 200 or it is cut off."""
     try:
-        head, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
-        is_ok = head.split()[1:2] == [b"200"]  # the status is the second word, as in `HTTP/1.0 200 OK`
+        headers, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
+        is_ok = headers.split()[1:2] == [b"200"]  # the status is the second word, as in `HTTP/1.0 200 OK`
         return json.loads(body) if is_ok else None
     except (OSError, EOFError, ValueError):
         return None
