@@ -30,9 +30,10 @@ _ROUNDS_BEFORE_ABSENT = 2
 Agents need some time to find the new leading master.
 """
 _BATCH_SECONDS = 0.5
-"""For how long the master's descriptions of agents are collected before they are applied together.
+"""How long the master's descriptions of agents are collected before they are applied together.
 
-Applying them takes a pass over all instances, and after a failover the master describes every agent.
+Applying descriptions takes a pass over all instances. After a failover the master describes every agent, and a pass for
+each would be too slow.
 """
 
 
@@ -46,8 +47,8 @@ class AgentWatch:
         self._effects = effects
         self._instances = instances
         self._reachability = reachability
-        """Tests whether Marathon can reach a host, by connecting to its agent. This class tells it the agents'
-        ports.
+        """Tests whether a host is reachable, by connecting to the host's agent. It learns the agents' ports from
+        here.
         """
 
         self._unanswered: dict[str, str | None] = {}
@@ -55,14 +56,18 @@ class AgentWatch:
         self._rounds = 0
         """How often the current master has been asked again about the unanswered tasks."""
         self._informed_at: float | None = None
-        """When Marathon subscribed or, if later, when an unanswered task last got its status. None while
-        disconnected.
+        """The time since which Marathon's knowledge of the tasks has been current, or None while it is disconnected.
+
+        This is the time of the subscription. It moves forward whenever a task in `_unanswered` gets its status.
         """
         self._timer: Timer | None = None
         self._pending_descriptions: dict[str, AgentInfo] = {}
         """The agent descriptions that wait to be applied to the instances, by agent id."""
         self._superseded_agent_ids: set[str] = set()
-        """The ids of unreachable agents with volumes whose host now makes offers under a new agent id."""
+        """The ids of agents that have been superseded: their host now makes offers under a new agent id.
+
+        Only unreachable agents that hold volumes are tracked.
+        """
 
     def on_connected(self) -> None:
         """Start waiting for a status of every task, now that Marathon has subscribed to a master."""
@@ -85,10 +90,10 @@ class AgentWatch:
             self._informed_at = self._clock.monotonic()
 
     def seconds_observable(self, instance: Instance) -> float:
-        """Return a lower bound on how long Marathon has been able to receive status updates of the instance's tasks.
+        """Return for how many seconds, at least, Marathon has been able to receive status updates of the instance.
 
-        The result is 0 while Marathon is disconnected, and until the current master has sent a status for each of these
-        tasks.
+        The result is 0 while Marathon is disconnected. It is also 0 until the current master has sent a status for each
+        of the instance's tasks.
         """
         if self._informed_at is None or any(task.id in self._unanswered for task in instance.tasks):
             return 0.0
@@ -110,13 +115,18 @@ class AgentWatch:
 
         superseded_ids: set[str] = set()
         for agent in unreachable_agents:
+            # The host is known under another agent id if it has just made an offer with that id. Later offers may not
+            # include the host, so an agent that was found to be superseded stays superseded.
             offers_under_new_id = agent_ids_by_host.get(agent.host, agent.id) != agent.id
             if offers_under_new_id or agent.id in self._superseded_agent_ids:
                 superseded_ids.add(agent.id)
         self._superseded_agent_ids = superseded_ids
 
     def has_successor(self, instance: Instance) -> bool:
-        """Return whether the host of an unreachable instance with a volume has registered as a new agent."""
+        """Return whether the instance's host has registered as a new agent.
+
+        This is only tracked for unreachable instances with a volume.
+        """
         return instance.agent is not None and instance.agent.id in self._superseded_agent_ids
 
     def on_agent_described(self, agent_id: str, info: AgentInfo) -> None:

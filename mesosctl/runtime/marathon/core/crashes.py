@@ -4,8 +4,8 @@ An instance is one copy of an app, and gets a new task after each crash. A *cras
 should run, fails to launch, or is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series
 is stored inside the instance's record. That costs no extra write, because each crash changes the record anyway.
 
-A series belongs to one *configuration* of the app. `config_version` identifies a configuration: it is the time of the
-last change to anything but the number of instances.
+A series belongs to one *configuration* of the app. The configuration is the app's definition apart from its number of
+instances, so scaling does not change it. `config_version` identifies a configuration by the time when it was made.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ STABLE_SECONDS = 600.0
 _SETTLE_SECONDS = 10.0
 """An instance has recovered once its task has run twice as long as the last crashed task, plus this margin."""
 _DOCKER_FAILED = 125
-"""The exit status of `docker run` if the Docker engine restarts. Apache Mesos reports it as the task's exit status."""
+"""The status with which `docker run` exits when the Docker engine restarts.
+
+Apache Mesos runs tasks with `docker run`, and reports this status as if the task had exited with it.
+"""
 _MAX_MESSAGE_CHARACTERS = 300
 """How much of a status message is kept."""
 _EXIT_STATUS = re.compile(r"exited with status (\d+)")
@@ -69,8 +72,9 @@ class Crashes:
                 self.record_crash(instance, kind, task.status.message or task.status.state.value, task)
                 return
 
-        # This was no crash. If the instance had recovered from its series, forget the series now. Otherwise the
-        # instance would count as failing again until its next task had also run long enough.
+        # None of the tasks has crashed. If the instance had already recovered from earlier crashes, forget them now.
+        # Recovery is judged by the age of the current task, so the next task would otherwise make the instance look
+        # failing again.
         if self.find_ongoing_series(instance, instance.app, healthy=None) is None:
             self.forget(instance)
 
@@ -141,7 +145,8 @@ class Crashes:
             return None
         if series.kind is CrashKind.UNHEALTHY and healthy:
             return None
-        # The last two crashes had different causes, so this is no loop, and the new task is not expected to crash.
+        # If the last two crashes had different causes, the instance is not repeating one failure. So a new task that
+        # runs, and passes any health checks, counts as a recovery.
         has_health_checks = app.has_health_checks
         if series.is_new_cause and (healthy or not has_health_checks):
             return None
@@ -186,7 +191,8 @@ def _describe_last_crash(series: CrashSeries) -> str:
 def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) -> bool:
     """Return whether a running Docker task exited with the status that indicates a restart of the Docker engine.
 
-    If the task had not started yet, the same status means that Docker refused the container.
+    A task that had not started yet does not count. For such a task, the same status means that Docker refused the
+    container.
     """
     is_in_docker = not isinstance(app, Pod) and app.container is not None and app.container.type == "DOCKER"
     return is_in_docker and task.started_at is not None and exit_status == _DOCKER_FAILED

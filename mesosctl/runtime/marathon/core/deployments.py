@@ -105,7 +105,8 @@ def plan(
         for id, (old, new) in find_touched_specs(original, target).items()
         if new
     }
-    # Each step has apps that do not depend on each other.
+    # `dependency_order` yields batches of apps. The apps in a batch depend only on earlier batches, so each batch
+    # becomes one step.
     for independent_ids in dependency_order(target):
         actions = [_make_action(name, after[id]) for id in independent_ids if (name := action_names.get(id))]
         steps.append(actions)
@@ -154,8 +155,8 @@ def revert_deployment(root: Group, deployment: Deployment, get_volume_sizes: Cal
     # Revert only this deployment's apps. Restoring its whole original tree would undo later changes to other apps.
     for app_id in deployment.affected:
         earlier, present = before.get(app_id), find_spec(root, app_id)
-        # A resident app has persistent volumes, which cannot shrink or be dropped. So the earlier definition gets the
-        # present volumes. Otherwise it could be refused.
+        # A "resident" app has persistent volumes, and Marathon refuses a definition that shrinks or drops a volume. So
+        # the earlier definition is restored with the volumes that the app has now.
         if earlier and present and present.resident:
             earlier = with_kept_volumes(earlier, present, get_volume_sizes(present))
         root = put(root, earlier) if earlier else remove(root, app_id)
@@ -174,7 +175,7 @@ def revert_deployment(root: Group, deployment: Deployment, get_volume_sizes: Cal
 
 
 class AppTurn(NamedTuple):
-    """The deployment that locks an app, and what the app is waiting for in it."""
+    """The deployment that locks an app, and the other apps that this app must wait for."""
 
     deployment: Deployment
     previous_version: str | None
@@ -308,14 +309,16 @@ class Deployments:
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
 
-        # This is a new app, and its turn to be scaled up has not come. It gets no instance before its dependencies are
-        # up. But a previous leader may already have started some. `keep` protects those instances from being killed.
+        # What remains is a new app whose turn to be scaled up has not come. It must get no instance before its
+        # dependencies are up. But a previous leader may already have reached this app's step and started instances.
+        # `keep` protects those instances from being killed.
         return DesiredState(_pick_existing_spec(before, after), 0, keep=True)
 
     def on_app_done(self, app_id: str) -> None:
         """Note that the app has reached its desired state, and begin the next step if the current one is complete."""
         run = self._lock_holders.get(app_id)
-        # An app that awaits its turn also reaches its desired state. That must not advance the deployment.
+        # The reconciler also reports apps that are only waiting for their turn, since those have a desired state too.
+        # Such a report must not advance the deployment.
         if run is None or app_id not in run.busy:
             return
 
@@ -361,11 +364,11 @@ class Deployments:
 def _compute_state_before_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
     """Return the desired state of an existing app whose turn has not come.
 
-    The app keeps its instances (`keep`). It gets no new instances that the deployment would only kill again.
+    The app keeps its instances (`keep`). It gets no additional instances that the deployment would only kill again.
 
-    An instance that must be launched meanwhile normally gets the definition `before`. In a rollback, however, `before`
-    is the version that is being undone, and this app may never have run it. So the instance gets the older definition,
-    `after`.
+    If an instance crashes meanwhile, its replacement normally gets the definition `before`. A rollback is different.
+    There, `before` is the failed version that is being undone, and this app may never have run it. So the replacement
+    gets `after`, which is the older, working definition.
     """
     if after is None:
         return DesiredState(before, 0, keep=True)

@@ -227,7 +227,8 @@ class Diagnoser:
 
         if turn.waits_for:
             wait = _DeploymentWait(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
-        # `current` means that the app's current configuration crashes, and not only an old one.
+        # `details.current` is set if instances of the app's current configuration crash. Crashes of old instances do
+        # not hold up the deployment.
         elif failing and failing.details.current:
             wait = _DeploymentWait(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:
@@ -235,7 +236,7 @@ class Diagnoser:
         else:
             wait = self._explain_deployment_wait(app, pending)
 
-        # `app.checked` means that the app has health checks.
+        # Build the summary, such as "2 of 3 new instances healthy, 1 old still serving".
         ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
         goal_word = "healthy" if app.has_health_checks else "running"
         numbers = f"{ready_count} of {app.instances} instances {goal_word}"
@@ -288,8 +289,9 @@ class Diagnoser:
         return _DeploymentWait(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _count_instances(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
-        """Count the app's desired, running, healthy and old instances. Only new instances count as running or
-        healthy.
+        """Count the app's desired, running, healthy and old instances.
+
+        Old instances are counted only as `old`, even if they are running and healthy.
         """
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
@@ -302,8 +304,8 @@ class Diagnoser:
     def _diagnose_crashes(self, current_app: RunSpec, active: Sequence[Instance]) -> _Failing | None:
         """Summarize the crashes that active instances have not recovered from. Return None if there are none.
 
-        `current_app` is the app's current definition. If any new instance crashes, the crashes of old instances are
-        ignored. A "series" is the consecutive crashes of one instance.
+        `current_app` is the app's current definition. Each instance's consecutive crashes form one `CrashSeries`. If
+        any new instance is crashing, the crashes of old instances are ignored.
         """
         ongoing_series, backoff_seconds = [], 0.0
         for instance in active:
@@ -349,16 +351,17 @@ class Diagnoser:
     ) -> _Waiting | None:
         """Explain why instances are still in the launch queue or are unreachable. Return None if there are none.
 
-        A queued instance is not reported while it is merely starting: during its backoff, or while an offer can still
-        be expected. But if Marathon itself refuses to launch the instance, it is always reported.
+        A queued instance is normally not reported while it is merely starting, that is, during its backoff or while an
+        offer can still be expected. However, an instance that Marathon itself refuses to launch is always reported.
         """
         queued = [instance for instance in active if instance.task is None]
         unreachable = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined = self._launcher.list_declined_offers(app.id)
-        # This is None during the backoff after a crash.
+        # During the backoff after a crash, the app is not waiting for an offer, and the following value is None.
         seconds_without_offer = self._launcher.seconds_waiting_for_offer(app.id)
         refusal = self._find_refusal_to_launch(queued) if queued else None
-        # While Marathon enlarges an instance's reservation, it expects an offer that contains the result.
+        # An offer can still be expected if no offer has been declined yet. An offer is also expected while Marathon is
+        # enlarging the instances' reservations, because the enlarged reservation arrives in an offer.
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
         is_merely_starting = seconds_without_offer is None or (
             connected and expects_offer and seconds_without_offer < OFFER_WAIT_SECONDS
@@ -369,8 +372,8 @@ class Diagnoser:
             return None
 
         waiting_instances = [*queued, *unreachable]
-        # An instance with volumes can run only on the agent that has them, and such instances are reported first. An
-        # unreachable instance also waits for one particular agent.
+        # Some instances wait for one particular agent: the agent with their volumes, or the agent with their
+        # unreachable task. Report the first kind if there are any, and otherwise the second.
         bound_to_agent = [instance for instance in waiting_instances if instance.reservation] or unreachable
         hosts = _list_hosts(bound_to_agent)
         if not connected:
@@ -418,7 +421,7 @@ class Diagnoser:
             message = f"it was sent to {_join_names(hosts)}, which {is_or_are} unreachable"
         else:
             message += "; its task may still be running there"
-        # Clients are still sent to an unreachable task if no reachable instance is ready.
+        # If no reachable instance is ready, the load balancer keeps sending clients to the unreachable task. Say so.
         if any(map(self._may_serve, current_fallbacks)) and not any(map(self._ready, filter(self._is_running, active))):
             message += ", and is still used"
 
@@ -473,8 +476,8 @@ class Diagnoser:
         return find_obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
 
     def _find_refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
-        """Return why Marathon itself refuses to launch these instances, regardless of offers. Return None if it does
-        not.
+        """Return why Marathon itself refuses to launch these instances, regardless of offers, or None if it is
+        willing.
         """
         spec = self._definition(queued[0])
         # Marathon sets an app aside, and launches nothing for it, if its definition is defective or causes exceptions.
@@ -530,8 +533,8 @@ def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed
 def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
     """Return the obstacle for instances that each wait for one particular agent.
 
-    Such an instance has either a volume or an unreachable task on that agent. `instance` is one of these instances, and
-    stands for all. `hosts` has the hosts of all of them.
+    Each such instance has either a volume or an unreachable task on its agent. The message is worded for `instance`,
+    which is the first of these instances. `hosts` lists the hosts of all the instances.
     """
     does_or_do, is_or_are = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:

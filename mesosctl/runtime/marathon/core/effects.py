@@ -102,7 +102,9 @@ class Purpose(StrEnum):
     READINESS = "readiness"
     PORT = "port"
     HOST = "host"
-    """A connection to an agent's own port. The probe's `task_id` is the id of that agent."""
+    """A connection to an agent's own port, to see whether the host is up. The probe's `task_id` holds the agent's
+    id.
+    """
 
 
 class Probe(msgspec.Struct, frozen=True):
@@ -145,8 +147,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
 class MarathonEffects(Protocol):
     """Everything that the core can do to the rest of the world.
 
-    All methods return at once. They never call back into the core before they return, with one exception: `persist` may
-    call `then` immediately.
+    All methods return at once, and do not call back into the core before they return. The only exception is `persist`,
+    which may call its callback `then` immediately.
     """
 
     def accept(self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float) -> None: ...

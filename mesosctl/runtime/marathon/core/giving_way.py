@@ -1,11 +1,11 @@
 """Lets a rolling upgrade stop one old instance first, if the old instances leave no room for the new instances.
 
-By default, Marathon starts a new instance before it stops an old instance. That is impossible for some apps, such as an
-app that uses the same host port on every agent, or that needs most of the cluster's memory. So if only the old
-instances keep a new instance from starting, one old instance *gives way*: it is stopped first.
+By default, Marathon starts a new instance before it stops an old instance. That is impossible for some apps. For
+example, an app may use the same host port on every agent, or need most of the cluster's memory. If the old instances
+are the only reason why a new instance cannot start, one old instance *gives way*: it is stopped first.
 
-The app then lacks at most one instance, and at least one instance always keeps serving. This does not apply to apps
-that define their own upgrade strategy, or to apps with persistent volumes.
+The app then lacks at most one instance, and at least one instance always keeps serving. No instance gives way if the
+app defines its own upgrade strategy, or has persistent volumes.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ _OFFER_WAIT_SECONDS = 3.0
 _WAIT_FACTOR_WITHOUT_OFFERS = 3
 """The wait is this many times longer if no offer has arrived at all.
 
-Marathon cannot tell whether the cluster is full, or whether the offers are still on their way.
+Without any offer, Marathon cannot tell whether the cluster is full, or whether the offers are still on their way.
 """
 _TIMER_SLACK = 0.01
 """Added to the timer, so that the whole wait has certainly passed when the timer fires."""
 _MAX_CANDIDATES = 20
-"""At most this many old instances are considered. Each is costly, because it is tried against every agent."""
+"""At most this many old instances are considered for giving way. Testing one means trying every agent's offer."""
 
 
 class GivingWay:
@@ -108,6 +108,8 @@ class GivingWay:
             return None
 
         candidates = self._select_dispensable(desired, old, len(new))
+        # Give way only if the whole upgrade can succeed, that is, if all missing instances fit once the old instances
+        # are gone. Then choose a candidate whose stop makes room for one new instance.
         missing_count = desired.count - len(new)
         if not candidates or not room.suffices(count=missing_count, without=old):
             return None
@@ -118,11 +120,14 @@ class GivingWay:
     ) -> Sequence[Instance]:
         """Return the old instances that are candidates for being stopped.
 
-        Stopping any single candidate leaves the app at most one serving instance short. In a rollback, the only
-        candidate is often the instance of the failed version, which has never passed its checks.
+        After any single candidate has stopped, the app lacks at most one serving instance. An old instance that is not
+        serving is the easiest to spare. In a rollback, such an instance often exists: it runs the failed version, and
+        has never passed its checks.
         """
         not_serving = [instance for instance in old if not self._is_serving(instance)]
         serving_count = ready_new_count + len(old) - len(not_serving)
+        # The app may fall one below its number of instances, but never to zero. If the upgrade also scales the app, the
+        # smaller of the two numbers counts.
         needed_count = max(1, min(desired.count, desired.count_before) - 1)
         if serving_count < needed_count:
             return ()
