@@ -73,7 +73,7 @@ class Ingress:
     service_ports: tuple[str, ...] = setting(
         ("10000-19999",), ListOf(_PORTS, example="10000-19999, 5432"), "The ports at which apps may be served."
     )
-    """The default is the range from which Marathon assigns service ports."""
+    """The default is the range that Marathon uses for assigning service ports."""
     groups: tuple[str, ...] = setting(
         ("external",), ListOf(form.WORD, example="external"), "Values of HAPROXY_GROUP whose apps everybody may reach."
     )
@@ -125,8 +125,8 @@ class Ingress:
         return [_parse_range(text) for text in self.service_ports]
 
     def has_https(self, cluster: DeclaredCluster) -> bool:
-        """Whether the ingress serves HTTPS, which it does if it has any source of certificates.
+        """Whether the ingress serves HTTPS.
 
-        A cluster with `secure: true` has its own CA, which is such a source.
+        It needs a source of certificates for that: `certificates`, `acme`, or the CA of a cluster with `secure: true`.
         """
         return bool(cluster.secure or self.certificates or self.acme)

@@ -46,16 +46,16 @@ class WebhookKind(CopiedSecretKind):
         to contain a token.
         """
         if isinstance(node, nodes.Scalar) and _URL.fullmatch(node.text) and not _TOKEN.search(node.text):
-            # Error messages quote lines of the inventory. Keep this line out of them anyway, because `_TOKEN` does not
-            # recognise short tokens.
+            # Error messages quote lines of the inventory. Hide this line from those messages, although it seems to have
+            # no secret. `_TOKEN` does not recognise short tokens.
             reader.hide_rest_of_line(node.mark)
             webhook = Secret(LITERAL, node.text)
         else:
             webhook = super().read(node, path, reader)
 
         if isinstance(webhook, Secret) and webhook.value and not _is_url(webhook.value):
-            # `LITERAL` means that the inventory has the URL itself. The message then uses the last part of the key's
-            # path.
+            # Say where the wrong URL came from, without repeating the URL. `LITERAL` means that the URL stands in the
+            # inventory itself, so the message names the key. Otherwise it names the reference.
             source = f"`{path[-1]}`" if webhook.reference == LITERAL else f"the value of {webhook.reference}"
             return reader.error(node.mark, f"{source} is not an http or https URL", expected=self.expected)
         return webhook

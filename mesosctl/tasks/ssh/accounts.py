@@ -1,13 +1,13 @@
-"""Removes SSH keys from the authorized_keys of all accounts on a host, including those of other operators.
+"""Removes SSH keys from the authorized_keys of all accounts on a host, including other operators' accounts.
 
 Each operator may log in to a personal account. In that account's authorized_keys, mesosctl keeps a *block* of keys
 between two marker lines. A revoked key must be removed from all these blocks. This module never adds a key to a block,
 and never changes lines outside the blocks.
 
 The functions here return `Command` resources. A host runs a resource's `apply` script if its `check` script fails. The
-scripts call shell functions from `accounts.sh`. `each_file FUNCTION` calls a function for each authorized_keys file,
-and `name_file` prints `still in FILE` if that file's block has one of the keys. The functions with `local` in their
-names skip files on network file systems.
+scripts call shell functions from `accounts.sh`. `each_file FUNCTION` calls a function for each authorized_keys file.
+`name_file` prints `still in FILE` if that file's block has one of the keys, and `delete_keys` deletes the keys. The
+functions with `local` in their names skip files on network file systems.
 """
 
 from __future__ import annotations
@@ -25,12 +25,11 @@ REVOKED_KEYS = "revoked keys in all accounts"
 """The name of the resource that deletes revoked keys."""
 _ENCODED_KEY = re.compile(r"(?<!\S)AAAA[A-Za-z0-9+/=]+(?!\S)")
 _NO_LINE = "^#$"
-"""A pattern that matches no line with a key."""
+"""A pattern for when there are no keys to look for. It matches no line that has a key."""
 
 
 def build_revoked_key_removal(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
-    """Return the resource that deletes revoked keys, and keys that were rotated out. The list is empty if there are
-    none.
+    """Return a list with the resource that deletes all revoked or replaced keys, or [] if there are no such keys.
 
     With `is_thorough`, the accounts of a directory service such as LDAP are searched too.
     """
@@ -46,10 +45,11 @@ def build_revoked_key_removal(cluster: Cluster, *, is_thorough: bool) -> list[Co
 def build_cluster_key_removal(cluster: Cluster) -> Command:
     """Return the resource that lets `mesosctl reset` delete this cluster's keys from all accounts on local disks.
 
-    `reset` undoes resources: it runs `revert` if `check` succeeds, which here means that some keys remain. This
-    resource is never applied.
+    `reset` runs `revert` if `check` succeeds, which here means that some keys remain. The resource has no other use, so
+    `apply` never runs.
 
-    A block does not say which cluster it belongs to, so the keys are recognised by the cluster's name in their comment.
+    A block does not say which cluster it belongs to. So the cluster's keys are recognised by their comment, which
+    contains the cluster's name.
     """
     name = cluster.name.replace(".", "[.]")
     functions = _build_program_for_pattern(f" mesosctl-{name}( |$)", is_thorough=True)

@@ -79,10 +79,11 @@ def node_key_path(facts: Facts) -> str:
 
 
 def list_peer_names(host: Host) -> list[str]:
-    """Return the names and addresses by which the other hosts may refer to a host.
+    """Return the names and addresses that the other hosts may use for a host.
 
-    A host may be named after a public address or a gateway that only mesosctl uses for SSH. Such a name is left out,
-    because it could lead the other hosts to a different machine.
+    A host's name in the inventory may be a public address or a gateway that only mesosctl uses for SSH. Such a name is
+    left out, because it could lead the other hosts to a different machine. `is_in_dns` is true if the other hosts can
+    resolve the inventory's name for the host.
     """
     if is_in_dns(host):
         return list(host.aliases)
@@ -112,9 +113,10 @@ def _render_scripts_config(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _render_system_config(cluster: Cluster, key: str) -> str:
-    """Return the text of the system-wide block, which groups the hosts by SSH port, or "" if no host needs settings.
+    """Return the text of the system-wide block, or "" if no host needs settings.
 
-    `key` is the path of the nodes' key, or "" if a plain `ssh` must not use that key.
+    The block groups the hosts by SSH port. `key` is the path of the nodes' key, or "" if a plain `ssh` must not use
+    that key.
     """
     names_by_port: dict[int, list[str]] = {}
     for host in cluster.hosts:
@@ -122,6 +124,7 @@ def _render_system_config(cluster: Cluster, key: str) -> str:
         if needs_settings:
             names_by_port.setdefault(host.sshd_port, []).extend(list_peer_names(host))
 
+    # Split each port's names into comma-separated lists that fit on one line.
     groups = []
     for port, names in names_by_port.items():
         lines = textwrap.wrap(" ".join(names), _NAMES_WIDTH, break_on_hyphens=False)

@@ -76,7 +76,8 @@ def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> li
 def list_revoked_keys(cluster: Cluster) -> str:
     """Return the keys that were revoked or replaced, one on each line.
 
-    The cluster's record, which the servers store, adds the keys that other operators have revoked.
+    The result includes keys that other operators have revoked. Those are listed in `cluster.record`, a file that the
+    ZooKeeper and master hosts keep.
     """
     recorded = cluster.record.revoked_keys if cluster.record else ()
     return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
@@ -102,7 +103,7 @@ def _build_operator_access(cluster: Cluster, facts: Facts, login_user: User) -> 
 
 
 def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
-    """Return the text of authorized_keys with the lines in `present`, and this operator's key `own`.
+    """Return lines for authorized_keys: the lines in `present`, followed by `own`, which is this operator's key.
 
     Duplicates and the keys in `replaced` are left out.
     """
@@ -116,6 +117,7 @@ def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
 
 def extract_key(line: str) -> str:
     """Return the key's type and base64 text in a line of authorized_keys, without options and comment."""
+    # Empty all quoted option values first, because they could contain text that looks like a key.
     without_quoted_text = re.sub(r'"(?:\\"|[^"])*"', '""', line)
     match = re.search(r"(?:^|\s)([\w.@-]+)[ \t]+(AAAA\S+)", without_quoted_text)
     return f"{match[1]} {match[2]}" if match else line.strip()
@@ -124,18 +126,19 @@ def extract_key(line: str) -> str:
 def _build_authorized_keys_block(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
     """Return the resources that put `lines` into the marked block `name` in a user's authorized_keys.
 
-    sshd may be configured to read another file than the usual one, and that file is then used. Keys outside the block
-    are kept. If sshd reads no file at all for the user, the resources only print a note.
+    If sshd is configured to read another file than ~/.ssh/authorized_keys, the block goes into that file. Keys outside
+    the block are kept. If sshd reads no file at all for the user, the resources only print a note.
     """
     usual_path = f"{user.home}/.ssh/authorized_keys"
     path = facts.ssh.authorized_keys.get(user.name, usual_path)
 
-    # Older releases of mesosctl wrote the block to the usual file even if sshd does not read that file. Remove it
-    # there.
+    # Older releases of mesosctl wrote the block to the usual file even if sshd does not read that file. An empty block
+    # removes such a leftover.
     cleanup = [Block(path=usual_path, name=name, content="")] if path != usual_path else []
 
     if path == "none":
         note = f"note: sshd reads no keys of {user.name} (AuthorizedKeysFile none): the {name} key was not installed"
+        # `check` prints the note and succeeds, so `apply` never runs.
         return [*cleanup, Command(name=f"{name} key of {user.name}", check=f"echo {sh(note)}", apply="false")]
 
     content = f"{lines}\n" if lines else ""
@@ -150,7 +153,7 @@ def _build_authorized_keys_block(user: User, facts: Facts, *, name: str, lines: 
 
 @once_per_cluster
 def _format_node_key_lines(cluster: Cluster) -> str:
-    """Return the lines of authorized_keys for the nodes' key. There are two while the key is being replaced."""
+    """Return the lines of authorized_keys for the nodes' key: one line, or two while the key is being replaced."""
     revoked = {extract_key(line) for line in cluster.keys.replaced.splitlines()}
     lines = [line for line in cluster.keys.node_public.strip().splitlines() if extract_key(line) not in revoked]
     if cluster.hardening.restrict_node_key:

@@ -1,7 +1,7 @@
 """Describes ZooKeeper to the rest of mesosctl, and works out the ensemble's health for `status` and `doctor`.
 
-`COMPONENT` lists ZooKeeper's role, service, folders and log. Its probe sends ZooKeeper's command `srvr` to the server
-on each host, and combines the replies into the health of the whole ensemble.
+`COMPONENT`, at the end of the module, lists ZooKeeper's role, service, folders and log. Its `probe` sends ZooKeeper's
+command `srvr` to each server (also called a member), and combines the replies into the health of the whole ensemble.
 
 A server reports a mode, such as leader or follower, only while it is part of a quorum. A server that refuses to open a
 client session counts as missing, whatever mode it reports.
@@ -63,6 +63,8 @@ class ZooKeeperMember:
 
 
 class EnsembleVerdict(StrEnum):
+    """The overall state of the ensemble, as `status` prints it."""
+
     HEALTHY = "healthy"
     """One leader, and every other member follows it."""
     DEGRADED = "degraded"
@@ -101,7 +103,8 @@ class Ensemble:
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail.
 
-        Every component's `describe` gets the hosts that did not respond (`unasked`). ZooKeeper does not need them.
+        `unasked` has the hosts that could not be queried. `status` passes it to every `describe`, but it is unused
+        here.
         """
         details = []
         if self.leaders:
@@ -122,8 +125,8 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     The script becomes part of a larger status script, whose output lines have the form `$n KEY VALUE`. That script sets
     the prefix `$n`, and defines `tell KEY VALUE` to print such a line.
     """
-    # mesosctl keeps the file `dirty/zookeeper` while the server needs a restart. Until that restart, the server may not
-    # use TLS although zoo.cfg enables it.
+    # mesosctl keeps the marker file `dirty/zookeeper` while the server needs a restart. zoo.cfg may already enable TLS
+    # then, but the running server has not read that setting. So the test uses no TLS while the marker exists.
     refuses = service.build_session_refusal_test(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
     return f"""\
 _srvr=$({service.build_srvr_command(cluster)} | tr -d '\\r')
@@ -209,9 +212,10 @@ def _get_folders_in_use(facts: Facts) -> Folders:
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that `reset` must undo in addition to those of the current configuration.
+    """Return the things that `mesosctl reset` must remove, besides the files of the current configuration.
 
-    These are an unpacked release tarball, and the file `myid` in both the declared and the current folders.
+    These are the unpacked release tarball, and the file `myid` in both the declared and the current folders. Removing
+    an `Archive` needs only its `path`, so `source` and `sha256` are left empty.
     """
     folders = dict.fromkeys((*_get_declared_folders(cluster).all, *_get_folders_in_use(facts).all))
     return [Archive(source=Path(), sha256="", path=HOME), *(FileReverted(path=f"{path}/myid") for path in folders)]

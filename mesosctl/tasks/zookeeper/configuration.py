@@ -11,8 +11,8 @@ The ids in `server.N` and `myid` come from the inventory, never from the order o
 so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see "Configuration Parameters" in the
 ZooKeeper Administrator's Guide 3.8.
 
-If a setting of zoo.cfg has its own key in the inventory, it has a line in `templates/etc/zookeeper/conf/zoo.cfg.j2`,
-and gets its value in `_render_zoo_cfg`. The other settings come from `DEFAULTS` or from `zookeeper.settings`.
+Common settings of zoo.cfg have their own inventory key, such as `zookeeper.tick_time`. `_render_zoo_cfg` passes those
+to the template by name. All other settings come from `DEFAULTS` or from the inventory's `zookeeper.settings`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ TITLE = "ZooKeeper"
 SERVICE = "zookeeper"
 ZOO_CFG = f"{CONF}/zoo.cfg"
 NEXT_ZOO_CFG = f"{ZOO_CFG}.next"
-"""Replaces zoo.cfg when a server moves to other directories or another port."""
+"""The future zoo.cfg of a server that has to move. The move renames this file to zoo.cfg."""
 JAVA_FILES = (f"{CONF}/java.env", f"{CONF}/log4j.properties", f"{CONF}/logback.xml")
 LAUNCHER = "/usr/local/sbin/zookeeper-server"
 UNIT = "/etc/systemd/system/zookeeper.service"
@@ -94,7 +94,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[str, str] | None) -> list[Resource]:
-    """Return zoo.cfg. If the server has to move, zoo.cfg keeps the current place, and zoo.cfg.next has the new one."""
+    """Return zoo.cfg, and zoo.cfg.next if the server has to move.
+
+    Until the move, zoo.cfg keeps the current place, and zoo.cfg.next has the new place.
+    """
     declared = _render_zoo_cfg(cluster, place.get_declared_place(cluster))
     current = _render_zoo_cfg(cluster, place_before_move) if place_before_move else declared
     files: list[Resource] = [File(path=ZOO_CFG, content=current, notify=(SERVICE,), reread_by=("mesos-metrics",))]
@@ -134,8 +137,8 @@ def _merge_further_settings(cluster: Cluster, server_place: Mapping[str, str]) -
     """Return the settings of zoo.cfg that have no key of their own in the inventory."""
     settings = {**DEFAULTS, **cluster.zookeeper.settings, **tls.build_settings(cluster)}
 
-    # The operator sets clientPortAddress in `zookeeper.settings`. Like the port, it may change only when the server
-    # moves, so it is taken from the place.
+    # The operator sets clientPortAddress in `zookeeper.settings`. But like the port, the address may change only when
+    # the server moves. So the value in `server_place` overrides the inventory's value.
     if "clientPortAddress" in server_place:
         settings["clientPortAddress"] = server_place["clientPortAddress"]
     else:
@@ -151,14 +154,14 @@ def _build_myid_file(host: Host, server_place: Mapping[str, str]) -> File:
 def _build_directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
     """Return the server's directories for data and for logs.
 
-    Each has an owner, and patterns (`entries`) for the files in it that belong to ZooKeeper.
+    Each directory has `entries`, which are patterns for the files that belong to ZooKeeper.
     """
     zookeeper = cluster.zookeeper
     data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
     paths_in_use = (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)
 
-    # If the user changes, the running server must keep access to its directories. They keep their owner for now, and
-    # the move changes the owner once the server is stopped.
+    # If the inventory changes ZooKeeper's user, the running server must keep access to its directories. So the
+    # directories keep their owner for now. The move changes the owner once the server is stopped.
     running_user = zookeeper.user
     if will_move:
         running_user = place.get_data_owner(facts) or zookeeper.user

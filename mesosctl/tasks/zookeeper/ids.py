@@ -27,14 +27,14 @@ HIGHEST_ID = 255
 """The highest id that a ZooKeeper server can have."""
 
 Claim = tuple[int, str]
-"""A server id, and the address of the host that has this id according to a `myid`, a zoo.cfg or a record."""
+"""A server id and a host's address. The pair says that a `myid`, a zoo.cfg or a record gives this id to that host."""
 
 
 def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with an id for each ZooKeeper server. Existing servers keep theirs, and new ones get unused
-    ids.
+    """Return the cluster with an id for each ZooKeeper server.
 
-    Raises RefusedError if no id is left for a new server.
+    An existing server keeps its id, and a new server gets an unused id. Raises RefusedError if no id is left for a new
+    server.
     """
     return learned.apply_learned(cluster, replace(cluster.origins.learned, zookeeper=_plan_ids(cluster, facts)))
 
@@ -55,7 +55,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     ]
     used_ids = retired | {number for number, _ in (*zoo_cfg_claims, *recorded_claims)}
 
-    # The inventory declares the ids itself, so only the retired ones need to be recorded.
+    # If the inventory declares the ids itself, only the retired ids need to be recorded.
     if not cluster.origins.has_role_lists:
         return ZooKeeperIds(retired=tuple(sorted(used_ids - {host.zookeeper_id for host in cluster.hosts})))
 
@@ -64,8 +64,8 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     known = ZooKeeperIds(
         servers=_pick_first_claims(cluster, [*myid_claims, *zoo_cfg_claims, *recorded_claims]), retired=tuple(used_ids)
     )
-    # `apply_learned` gives each new server an id above all `retired` ids. `known` declares every used id as retired, so
-    # that no new server gets one of them.
+    # `apply_learned` gives each new server an id above all `retired` ids. `known` deliberately lists every used id as
+    # retired, so that no new server gets a used id.
     members = learned.apply_learned(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(
         Role.ZOOKEEPER
     )
@@ -80,7 +80,10 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
 
 
 def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) -> Iterator[Claim]:
-    """Yield a claim for each server's `myid`, unless `claims` give that id only to other machines."""
+    """Yield a claim for each server's `myid`.
+
+    A server is skipped if its id appears in `claims`, but only with the addresses of other machines.
+    """
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name not in facts:
             continue
@@ -92,10 +95,10 @@ def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Cla
 
 
 def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
-    """Return every name and address by which the ensemble may know a server, including its former addresses.
+    """Return every name and address that the ensemble may have for a server, including its former addresses.
 
     A former address does not count if it belongs to another host of the inventory. In that case this server was cloned
-    from that host, and has merely inherited its files.
+    from that host, and has merely inherited the host's files.
     """
     former_addresses = identity.own_addresses(facts) - {
         address for other in cluster.hosts for address in (other.address, other.entry)

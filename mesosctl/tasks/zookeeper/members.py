@@ -1,12 +1,12 @@
-"""Plans how to change a ZooKeeper ensemble from its current members to the inventory's, one server at a time.
+"""Plans how to change a ZooKeeper ensemble's members to match the inventory, one server at a time.
 
-A change is safe if every majority of the old ensemble shares a member with every majority of the new one. Any new
+A change is safe if every majority of the old ensemble shares a member with every majority of the new ensemble. Any new
 leader has then seen the last commit (see Paxos, and "Ensemble sizing" in ZooKeeper's Administrator's Guide). Adding or
 removing a single server is always safe.
 
 The module also has helpers for the safety checks, which examine the servers' members and data. `facts` is what each
-reachable host has reported, by host name. In those facts, `peers` are the `server.N` lines of zoo.cfg, and a directory
-has `commits` if clients have written data to it.
+reachable host has reported, by host name. In those facts, `peers` are the `server.N` lines of zoo.cfg. A directory has
+`commits` if clients have written data to it, and is `unread` if it could not be examined.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ class MemberChange:
     """One step of the plan: a server joins the ensemble, or servers leave it."""
 
     before: Cluster
-    """The cluster with its members before the change. Members that the inventory no longer lists are missing."""
+    """The cluster with its members before the change. It leaves out members that are not hosts of the inventory."""
     after: Cluster
     host: str
-    """The name of the host whose server joins or leaves. Several are separated by commas.
+    """The name of the host whose server joins or leaves, or several names separated by commas.
 
     A host that the inventory no longer lists is given by its address.
     """
@@ -57,7 +57,7 @@ def plan_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberCh
         return len(ensemble.keys() ^ goal.keys())
 
     # After an interrupted change, the servers may disagree about the members. Start from the older ensemble, so that
-    # the interrupted step is repeated. The older ensemble is the one that differs more from the goal.
+    # the interrupted step is repeated. The older ensemble is recognized by having more differences from the goal.
     peers = max(current_ensembles, key=lambda ensemble: (count_differences(ensemble), sorted(ensemble)))
     names = {bracket_ipv6(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
     # The host name of each server, by id. The loop below updates it step by step.
@@ -114,9 +114,9 @@ def _find_current_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> lis
 
 
 def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
-    """Return a copy of the cluster in which exactly `members`, which are host names by id, are ZooKeeper servers.
+    """Return a copy of the cluster whose ZooKeeper servers are exactly `members`.
 
-    A member that is not a host of the inventory is ignored.
+    `members` maps server ids to host names. A member that is not a host of the inventory is ignored.
     """
     ids = {name: number for number, name in members.items()}
 
@@ -130,11 +130,11 @@ def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
 
 
 def majorities_meet(old: set[int], new: set[int]) -> bool:
-    """Whether every majority of the old servers shares a server with every majority of the new ones.
+    """Whether every majority of the old servers shares a server with every majority of the new servers.
 
     Call the servers that are in both ensembles *common*. A majority of the old ensemble contains at least `fewest_old`
-    common servers, and a majority of the new ensemble at least `fewest_new`. If the sum exceeds the number of common
-    servers, the two majorities must share a server.
+    common servers, and a majority of the new ensemble contains at least `fewest_new`. If the sum exceeds the number of
+    common servers, the two majorities must share a server.
     """
     common = len(old & new)
     fewest_old = len(old) // 2 + 1 - (len(old) - common)
@@ -145,8 +145,8 @@ def majorities_meet(old: set[int], new: set[int]) -> bool:
 def find_previous_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
     """For each server that awaits a restart (`pending`), yield the ids of the ensemble that it still runs with.
 
-    Such a server has not read its new zoo.cfg yet, and the old file no longer exists. The previous ensemble is
-    therefore inferred from the new file, by leaving out the servers without data, which are only now joining.
+    Such a server has not read its new zoo.cfg yet, and the old file no longer exists. So the previous ensemble is
+    inferred from the new file. The servers without data are left out, because they are only now joining.
     """
     members = {host.zookeeper_id: facts.get(host.name) for host in cluster.with_role(Role.ZOOKEEPER)}
     without_data = [host for host in cluster.hosts if host.name in facts and _is_empty(cluster, facts[host.name])]
@@ -172,7 +172,8 @@ def _is_empty(cluster: Cluster, facts: Facts) -> bool:
 def find_configured_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Peer]]:
     """Return the distinct ensembles in the hosts' zoo.cfg files. After an interrupted change, there are two.
 
-    The files of hosts that are no longer members are used only if no member has an ensemble in its zoo.cfg.
+    Normally only the members' files are read. If no member's zoo.cfg lists an ensemble, the other hosts' files are read
+    instead.
     """
     members = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     configured: list[dict[int, Peer]] = []
@@ -207,10 +208,10 @@ def is_set_up(cluster: Cluster, facts: Facts) -> bool:
 def find_emptied_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
     """Return the hosts whose ZooKeeper has run before but has no data now, grouped by data directory.
 
-    A directory that has some of ZooKeeper's files but no commits is ambiguous, because the server's first start may
-    simply have failed. It counts as emptied only under two conditions. A Mesos agent must have registered, which proves
-    that ZooKeeper once had data. And the server must not be serving, because a serving server still has the data in
-    memory.
+    A directory may have some of ZooKeeper's files but no commits. That is ambiguous, because the server's first start
+    may simply have failed. Such a directory counts as emptied only under two conditions. First, a Mesos agent must have
+    registered, which proves that ZooKeeper once had data. Second, the server must not be serving, because a serving
+    server still has the data in memory.
     """
     was_used = any(agent_facts.mesos.agent and agent_facts.mesos.agent.started for agent_facts in facts.values())
     hosts_by_directory: dict[str, list[str]] = {}

@@ -1,11 +1,11 @@
-"""Detects a ZooKeeper ensemble in which only a minority of the servers still has the data, and the others are empty.
+"""Detects that only a minority of ZooKeeper's servers still has the data, while the other servers are empty.
 
 The servers with data are the *survivors*. Empty servers have a full vote, so a majority of them could elect an empty
 leader. The survivors would then discard their data to follow that leader. mesosctl therefore refuses to simply start
 such an ensemble.
 
-`mesosctl recover quorum` avoids the danger. It starts only as many empty servers as the survivors need for a quorum, so
-that every election includes all survivors.
+`mesosctl recover quorum` avoids the danger. It starts only as many empty servers as the survivors need for a quorum.
+Every running server must then take part in the election, so a server with the data wins.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_da
 
 @frozen(kw_only=True)
 class Minority:
-    """An ensemble whose data is left on too few servers for a quorum. The servers are given by host name."""
+    """An ensemble that has its data on too few servers for a quorum. The tuples hold host names."""
 
     survivors: tuple[str, ...]
     empty: tuple[str, ...]

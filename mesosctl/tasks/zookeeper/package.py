@@ -48,10 +48,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _link_release_hook() -> Command:
-    """Return the resource that links `RELEASE_HOOK` into the unpacked release, so that its zkServer.sh reads the hook.
+    """Return the resource that links `RELEASE_HOOK` into the unpacked release, where zkServer.sh looks for the file.
 
-    mesosctl reports edits to an unpacked release, but an added link does not count as an edit. The link is removed
-    together with the release. If the release has its own zookeeper-env.sh, that file is kept.
+    mesosctl reports it if the files of an unpacked release were edited, but an added link does not count as an edit.
+    The link is removed together with the release. If the release has its own zookeeper-env.sh, that file is kept.
     """
     link = f"{HOME}/conf/zookeeper-env.sh"
     return Command(
@@ -94,9 +94,9 @@ def build_class_path(cluster: Cluster, facts: Facts) -> str:
 def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
     """Return the entries of a class path for ZooKeeper's server or client.
 
-    The manifest of Debian's jar lists most of its dependencies, but not all. The missing ones are added here: a logging
-    back end (log4j in Debian 12, logback in later releases), the logging API for ZooKeeper 3.4, and the parts of Netty
-    that TLS needs.
+    The manifest of Debian's jar lists most of the jar's dependencies, but not all. This function adds the missing jars:
+    a logging back end (log4j in Debian 12, logback in later releases), the logging API for ZooKeeper 3.4, and the parts
+    of Netty that TLS needs.
     """
     if choose_tarball(cluster, facts):
         return [f"{HOME}/lib/*", f"{HOME}/*"]

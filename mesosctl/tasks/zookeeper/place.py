@@ -42,6 +42,7 @@ def find_place_before_move(cluster: Cluster, facts: Facts) -> dict[str, str] | N
     A change of the user also counts as a move. A server without data never has to move.
     """
     server = facts.zookeeper
+    # `config` is "read" if the host has a readable zoo.cfg.
     if server.config != "read" or not has_data(server):
         return None
 
@@ -83,6 +84,7 @@ def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | 
     """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
     current = find_place_before_move(cluster, facts)
+    # `moved` lists the moves that have begun on the host, but have not finished.
     was_interrupted = bool(server.moved)
     if current is None and not was_interrupted:
         return None
@@ -112,7 +114,10 @@ def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | 
 
 
 def _describe_move(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> str:
-    """Return the title under which `plan` shows the move. `current` is None if only an interrupted move is finished."""
+    """Return the title of the move for `mesosctl plan`.
+
+    `current` is the server's current place. It is None if the only remaining work is to finish an interrupted move.
+    """
     if current is None:
         return "end of an interrupted move of ZooKeeper's data"
 

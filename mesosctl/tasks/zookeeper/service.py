@@ -1,9 +1,7 @@
 """Declares the service that runs ZooKeeper on each of its hosts, and builds the shell commands that probe a server.
 
-The probes use ZooKeeper's command `srvr`, whose reply has a mode (leader, follower …) only while the server is part of
-a quorum. The `Service` has two probes. `member` prints the mode, so that a rolling restart can take one member at a
-time, and the leader last. For a server that is configured not to answer `srvr`, `member` prints `unknown`, so that this
-server is restarted one at a time too. `ready` succeeds once the server has a mode and opens client sessions.
+The probes use ZooKeeper's command `srvr`. Its reply has a mode, such as leader or follower, only while the server is
+part of a quorum.
 
 If a server's directories, port or user change, its data is moved while it is stopped for the restart (see `place.py`).
 """
@@ -23,16 +21,19 @@ TITLE = "ZooKeeper service"
 READY_TIMEOUT = 300
 """Seconds to wait for a restarted server to rejoin the quorum. This allows for a slow machine and a large snapshot."""
 
+# Bash commands that set `address` and `port` to where the local server listens. The loop reads `clientPort` and
+# `clientPortAddress` from zoo.cfg. It first deletes all backslashes from each line, because Java may write a colon as
+# `\:`. The last command strips the brackets from an IPv6 address.
 _FIND_ADDRESS = (
     "address=127.0.0.1",
     f"while read -r line; do line=${{line//\\\\/}}; case $line in clientPort=*) port=${{line#*=}} ;; "
     f"clientPortAddress=*) address=${{line#*=}} ;; esac; done <{CONF}/zoo.cfg",
     "address=${address#[} address=${address%]}",
 )
-"""Bash commands that set `address` and `port` to where the local server listens, according to its zoo.cfg."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the desired state of a host's ZooKeeper service, preceded by the move of its data if a move is needed."""
     if not host.has(Role.ZOOKEEPER):
         return []
 
@@ -43,6 +44,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         ready_timeout=READY_TIMEOUT,
         log=log_file(cluster),
         port=cluster.zookeeper.client_port,
+        # This command prints the server's mode. mesosctl restarts the servers that print a mode one at a time, the
+        # leader last. Empty output means that the server is outside the quorum, so its restart need not wait for the
+        # others. A server that is configured not to answer `srvr` might be in the quorum, so the command prints
+        # `unknown` for it.
         member=f"{build_srvr_command(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
     )
 
@@ -69,16 +74,21 @@ def build_four_letter_command(cluster: Cluster, word: str) -> str:
 def build_session_refusal_test(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
     """Return a shell command that succeeds if the local server has answered `srvr`, but does not open a session.
 
-    `variable` is the name of the shell variable with the reply to `srvr`. No session is tried on an ensemble without
-    client data, because the session would leave transactions that look like data.
+    `variable` is the name of the shell variable with the reply to `srvr`.
 
-    The session uses TLS if zoo.cfg lists mesosctl's keystore. `tls_unless` is the path of a file that exists while the
-    server may not have read its current zoo.cfg yet. While that file exists, TLS is not used.
+    If no client has written to the ensemble yet, the command fails without trying a session. A session would leave
+    transactions in the log, and mesosctl's checks against data loss would mistake those for real data.
+
+    The session uses TLS if zoo.cfg lists mesosctl's keystore. But a running server may still use an older zoo.cfg
+    without TLS. For that case, `tls_unless` can be the path of a marker file for a pending restart. If that file
+    exists, the session does not use TLS.
     """
+    # Set the shell variable `tls` to 1 if zoo.cfg lists the keystore, and otherwise leave it empty.
     detect_tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
     find_server = "; ".join((f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, detect_tls))
     if tls_unless:
         find_server += f"; [ ! -e {sh(tls_unless)} ] || tls="
+    # Succeed if the ensemble has client data, and opening a session fails.
     return f"{{ {session.build_in_use_test(variable)} && ! {session.build_session_test(find_server)}; }}"
 
 
@@ -91,6 +101,7 @@ def _build_ready_test(cluster: Cluster, host: Host) -> str:
     server serves.
     """
     refuses = build_session_refusal_test(cluster, "_srvr")
+    # Ready means that the reply to `srvr` has a mode, and that the server does not refuse sessions.
     ready = (
         f"""{{ _srvr=$({build_srvr_command(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""
     )
