@@ -3,8 +3,9 @@
 A `FrameworkAccount` says which offers a framework wants. An `AgentAccount` says which resources of an agent are free,
 and which frameworks hold the rest.
 
-When a framework declines an offer, it sets a *filter*. For some time, the framework is then not offered the same or
-fewer resources of that agent in that role.
+When a framework declines an offer, it sets a *filter*. For some time, the framework then *refuses* the declined
+resources, and any part of them, on that agent and in that role. A framework can also set *offer constraints*, which
+exclude whole agents by their attributes.
 """
 
 from __future__ import annotations
@@ -26,16 +27,16 @@ _Capability = FrameworkInfo.Capability.Type
 
 
 class Filter(NamedTuple):
-    """Declined resources. Neither they nor a part of them is offered again before `until`, a monotonic time."""
+    """Declined resources, which are not offered again before the monotonic time `until`, not even in part."""
 
     until: float
     resources: Resources
 
 
 class _AgentFilters:
-    """The filters of one framework for one agent and role, and a cached result of applying them.
+    """The filters of one framework for one agent and role, and a cached refusal.
 
-    The result that is cached is "the filters cover everything that the framework could get from this agent".
+    A cached refusal records that the filters cover everything that the framework could get from this agent.
     """
 
     __slots__ = ("filters", "seen", "seen_until")
@@ -43,12 +44,12 @@ class _AgentFilters:
     def __init__(self) -> None:
         self.filters: list[Filter] = []
         self.seen: Resources | None = None
-        """The agent's `free` resources when the result was cached, or None if nothing is cached.
+        """The agent's `free` resources when the refusal was cached, or None if no refusal is cached.
 
         `Resources` are immutable. So if `free` is still this same object, the free resources have not changed.
         """
         self.seen_until = 0.0
-        """When the cached result expires. That is when the first of the filters expires."""
+        """When the cached refusal expires, which is when the first of the filters expires."""
 
 
 class FrameworkAccount:
@@ -67,7 +68,8 @@ class FrameworkAccount:
     def update(self, info: FrameworkInfo, suppressed: Iterable[str], constraints: Constraints) -> None:
         """Replace the framework's roles, capabilities, constraints and minimum offer sizes.
 
-        The filters of a role are dropped if the framework has left the role, or no longer suppresses it.
+        The filters of a role are dropped if the framework has left the role, or has stopped suppressing offers for the
+        role.
         """
         self._constraints = constraints
         self._excluded: dict[tuple[str, str], tuple[AgentInfo, bool]] = {}
@@ -95,7 +97,8 @@ class FrameworkAccount:
         revived_roles = previously_suppressed - self.suppressed
         self.drop_role_filters(left_roles | revived_roles)
 
-        # The capabilities may have changed, so that the framework can use more resources. Drop the cached results.
+        # New capabilities may let the framework use resources that its filters do not cover. So drop the cached
+        # refusals.
         for agents in self._filters.values():
             for agent_filters in agents.values():
                 agent_filters.seen = None
@@ -132,7 +135,9 @@ class FrameworkAccount:
         return is_excluded
 
     def get_minimum_sizes(self, role: str, default: list[Quantities]) -> list[Quantities]:
-        """Return the minimum sizes of an offer in a role. An offer must reach at least one of them."""
+        """Return the alternative minimum sizes of an offer in a role. An offer must reach at least one of these
+        sizes.
+        """
         return self._minimum.get(role, default)
 
     # Filters.
@@ -153,7 +158,7 @@ class FrameworkAccount:
             )
 
     def refuses(self, role: str, agent_id: str, resources: Resources, now: float) -> bool:
-        """Check whether a filter covers these resources. This also drops the agent's expired filters."""
+        """Return whether a filter covers these resources. This also drops the expired filters for this agent."""
         agents = self._filters.get(role)
         if not agents or agent_id not in agents:
             return False
@@ -166,14 +171,15 @@ class FrameworkAccount:
     def cache_refusal(self, role: str, agent: AgentAccount) -> None:
         """Remember that the filters cover everything that the framework could get from an agent.
 
-        Later allocation cycles then skip the agent cheaply, until its free resources change or a filter expires.
+        Later runs of the allocator then skip the agent cheaply, until the agent's free resources change or a filter
+        expires.
         """
         agent_filters = self._filters[role][agent.id]
         agent_filters.seen = agent.free
         agent_filters.seen_until = min(declined.until for declined in agent_filters.filters)
 
     def has_cached_refusal(self, role: str, agent: AgentAccount, now: float) -> bool:
-        """Check whether the result that `cache_refusal` stored for an agent is still valid."""
+        """Return whether the refusal that `cache_refusal` stored for an agent is still valid."""
         agents = self._filters.get(role)
         agent_filters = agents.get(agent.id) if agents else None
         return agent_filters is not None and agent_filters.seen is agent.free and agent_filters.seen_until > now
@@ -200,10 +206,10 @@ class AgentAccount:
     total: Resources
     active: bool = True
     used: dict[str, Resources] = field(default_factory=dict)
-    """The resources that are offered to each framework or used by it, by framework id.
+    """The resources that each framework uses or has been offered, by framework id.
 
-    Their `allocation_info` tells in which role they are held. The ids may include frameworks that the allocator does
-    not know yet.
+    Each resource's `allocation_info` names the role in which the framework holds it. The keys may include frameworks
+    that the allocator does not know yet.
     """
     withheld: Withheld = field(default_factory=Withheld)
     """The resources that the agent has asked the master not to offer for now."""
@@ -212,9 +218,10 @@ class AgentAccount:
         self.recount()
 
     def recount(self) -> None:
-        """Recompute two attributes: `free` and `gpus`.
+        """Recompute the attributes `free` and `gpus`.
 
-        `free` has the unused resources that are not withheld, and `gpus` tells whether the agent has any GPUs.
+        `free` has the unused resources that are not withheld. `gpus` is a boolean that tells whether the agent has any
+        GPUs.
         """
         self.free = self.compute_unused()
         if self.withheld.disks or self.withheld.ports or self.withheld.everything:
@@ -233,7 +240,7 @@ class AgentAccount:
         return unused + shared
 
     def take(self, framework_id: str, resources: Resources) -> None:
-        """Give free resources to a framework. They must already have the role in their `allocation_info`."""
+        """Give free resources to a framework. The resources must already name their role in `allocation_info`."""
         self.used[framework_id] = self.used.get(framework_id, Resources()) + resources
         # Shared volumes stay free.
         self.free -= resources.filter(lambda kind: kind.shared is None).to_unallocated()

@@ -1,8 +1,8 @@
-"""Evaluates offer constraints. A framework sets them to ask the Mesos master to offer it only certain agents.
+"""Evaluates offer constraints, with which a framework asks the Mesos master for offers from certain agents only.
 
 A constraint tests an agent's attribute, host name, region or zone. For each of its roles, a framework may give groups
-of constraints. An agent is offered in that role if it meets all the constraints of at least one group, or if the role
-has no groups. The constraints are compiled into functions once, and the allocator then calls `excludes`.
+of constraints. An agent is offered in a role if the agent meets all the constraints of at least one group, or if the
+role has no groups. The constraints are compiled into functions once, and the allocator then calls `excludes`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from mesosctl.shared.patterns import MatchOutcome, PatternError, check_pattern, 
 
 _Pseudo = AttributeConstraint.Selector.PseudoattributeType
 _Value = str | Attribute | None
-"""What a constraint tests: a host name, region or zone, or an attribute, or None if the agent has no such value."""
+"""The value that a constraint tests: a host name, region, zone or attribute. None if the agent has no such value."""
 _Test = Callable[[AgentInfo], bool]
 _Groups = list[list[_Test]]
 
@@ -136,9 +136,9 @@ def _compile_regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size
 
 
 def _make_text_test(holds: Callable[[str], bool], *, if_missing: bool) -> Callable[[_Value], bool]:
-    """Return a function that applies `holds` to the text of a value.
+    """Return a test that applies the function `holds` to the text of a value.
 
-    That function returns `if_missing` if the agent has no such value, and True for an attribute that is not text.
+    The test returns `if_missing` if the agent has no such value. It returns True for an attribute that is not text.
     """
 
     def test(value: _Value) -> bool:

@@ -3,15 +3,13 @@
 A role's quota consists of *guarantees*, the least that the role should get, and *limits*, the most that it may get.
 Quota applies only to *open* resources: scalars, such as CPUs and memory, that are neither reserved nor revocable.
 
-`Allocator.allocate` runs the cycle in two stages, agent by agent:
-
-1. `meet_guarantees` serves the roles that have less than their guarantees.
-2. `share_out` gives the rest to the frameworks in the order of fairness. It keeps each role within its limits, and
-   holds back the resources that are still needed for unmet guarantees.
+`Allocator.allocate` runs the cycle in two stages, agent by agent. First, `meet_guarantees` serves the roles that have
+less than their guarantees. Second, `share_out` gives the rest to the frameworks in the order of fairness. The second
+stage keeps each role within its limits, and holds back the resources that are still needed for unmet guarantees.
 
 If possible, one framework gets all the resources of an agent. Both stages respect a framework's capabilities, minimum
-offer size and *filters*. A filter covers resources that the framework has recently declined, so that they are not
-offered to it again.
+offer size and *filters*. A filter covers resources that the framework has recently declined. While the filter lasts,
+the framework *refuses* those resources, and they are not offered to it.
 """
 
 from __future__ import annotations
@@ -61,8 +59,9 @@ class Cycle:
     def meet_guarantees(self, agent: AgentAccount) -> None:
         """Give an agent's resources to the roles whose guarantees are not met.
 
-        A framework is served only if the agent has open resources that the framework's role lacks. It gets those
-        resources, as many further open resources as quota allows, and all the available resources that are not open.
+        A framework is served only if the agent has open resources that the framework's role lacks. The framework then
+        gets three things. It gets the open resources that its role lacks. It gets further open resources, as far as
+        quota allows. And it gets all the available resources that are not open, such as ports.
         """
         for role in self.roles.order():
             for framework_id in self.roles.frameworks(role):
@@ -98,15 +97,17 @@ class Cycle:
         """Return a `Turn` with the most that a framework may get from an agent in a role, before quota is considered.
 
         Return None if the framework may not use the agent, cannot use any of the free resources, or has a filter that
-        covers them.
+        covers all the resources that it could use.
         """
         framework = self.frameworks[framework_id]
+        # An earlier cycle may have found that the framework's filters cover everything that this agent has free.
         if framework.has_cached_refusal(role, agent, self.now):
             return None
         if agent.gpus and self.options.filter_gpu_resources and not framework.has_capability(_GPU):
             return None
         if agent.is_in_other_region(self.options.domain) and not framework.has_capability(_REGION):
             return None
+        # The framework may have constraints that exclude agents by their attributes.
         if framework.excludes(role, agent):
             return None
 
@@ -145,8 +146,8 @@ class Cycle:
         minimum = turn.framework.get_minimum_sizes(turn.role, self._minimum)
         if not resources or not _reaches_minimum(resources, minimum):
             return
-        # `_make_turn` has checked the filters against all the available resources. A filter may still cover this
-        # smaller part of them.
+        # `_make_turn` has found that no filter covers all the available resources. But a filter may still cover this
+        # smaller part.
         if resources != turn.available and turn.framework.refuses(turn.role, agent.id, resources, self.now):
             return
 

@@ -1,14 +1,14 @@
 """Orders roles and frameworks by dominant resource fairness, so that the Mesos allocator knows whom to serve first.
 
 A *claim* is the record of one competitor for resources: a role or a framework. A claim is *active* while the competitor
-waits for offers. Its *dominant share* is the largest fraction that it holds of any one resource in the cluster (Ghodsi
-et al., "Dominant Resource Fairness", NSDI 2011). The share is divided by the claim's weight, and the claim with the
-smallest result is served first. Ties go to the claim that has been granted resources less often, and are then broken by
-name.
+waits for offers. A claim's *dominant share* is the largest fraction that it holds of any one resource in the cluster
+(Ghodsi et al., "Dominant Resource Fairness", NSDI 2011). The share is divided by the claim's weight, and the claim with
+the smallest result is served first. Among equal claims, the claim that has been granted resources less often comes
+first. Remaining ties are broken by name.
 
-Roles form a tree, such as `dev` and `dev/web`. At each level, a role competes with its siblings. Frameworks that use
-the role `dev` directly count as one more child of `dev`, which competes with `dev/web`. Within a role, the frameworks
-compete with each other.
+Roles form a tree, such as `dev` and `dev/web`. At each level, a role competes with its siblings. The frameworks that
+use the role `dev` directly count together as one more child of `dev`, and so compete with `dev/web`. Within a role, the
+frameworks compete with each other.
 """
 
 from __future__ import annotations
@@ -22,7 +22,10 @@ _ITSELF = "."
 
 
 class ClusterTotals:
-    """The total resources of the cluster. Shares are fractions of this total, and ignore `excluded` resources."""
+    """The total resources of the cluster, against which shares are measured.
+
+    `excluded` has the names of the resources that do not count for shares.
+    """
 
     def __init__(self, excluded: frozenset[str]) -> None:
         self.total = Quantities()
@@ -64,7 +67,7 @@ class _Claim:
 
 
 class Claims:
-    """A set of claims that compete with each other, by name.
+    """A set of claims that compete with each other, indexed by name.
 
     A claim is created when it is first used, and deleted when it holds nothing and is not active.
     """
@@ -135,15 +138,16 @@ class Claims:
 
 
 class _Role:
-    """A node of the role tree. It has the claims of the role's own frameworks, and the claims of its child roles."""
+    """A node of the role tree, with the claims of the role's own frameworks and the claims of its child roles."""
 
     def __init__(self, path: str, cluster: ClusterTotals) -> None:
         self.path = path
         self.frameworks = Claims(cluster)
         self.parts = Claims(cluster)
-        """The claims that compete for this role's resources.
+        """The claims that compete for this role's share of the resources.
 
-        Each child role has a claim under its name. The claim `_ITSELF` stands for all of this role's own frameworks.
+        Each child role has a claim under its name. The claim `_ITSELF` stands for all of this role's own frameworks
+        together.
         """
         self.below: dict[str, _Role] = {}
         """The nodes of the child roles, by the last segment of their names: `web` for `dev/web`."""
@@ -210,7 +214,7 @@ class RoleTree:
     def _refresh_path(self, role: str) -> None:
         """Update whether a role and each of its ancestors is active, and delete the nodes that have become empty.
 
-        This works from the role up to the root, because a role is active if any claim below it is active.
+        The update goes from the role up to the root, because a role is active if any claim below it is active.
         """
         self._order = None
         for node, name in reversed(list(self._walk_to_role(role))):
@@ -224,9 +228,11 @@ class RoleTree:
                 del node.below[name]
 
     def _walk_to_role(self, role: str) -> Iterable[tuple[_Role, str]]:
-        """Yield each node from the root down to a role, with the name of the claim in its `parts` that covers the role.
+        """Yield the path from the root down to a role, as pairs of a node and the name of a claim in the node's
+        `parts`.
 
-        For `dev/web`, the pairs are (root, "dev"), (dev, "web") and (dev/web, `_ITSELF`). Missing nodes are created.
+        The claim is the next step towards the role. For `dev/web`, the pairs are (root, "dev"), (dev, "web") and
+        (dev/web, `_ITSELF`). Missing nodes are created.
         """
         node = self._root
         for name in role.split("/"):

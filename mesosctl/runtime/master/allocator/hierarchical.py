@@ -1,9 +1,9 @@
 """The `Allocator` of the Mesos master, which decides which framework is offered which resources.
 
-The master reports every change of frameworks, agents, quota and weights here, and calls `allocate` to share out the
-free resources. Allocated resources belong to the framework, whether they are only offered or in use. They become free
-again when the master calls `recover_resources`. If a framework declines resources, a *filter* keeps them from being
-offered to that framework for a while.
+The master reports every change of frameworks, agents, quota and weights here. It calls `allocate` to run one *cycle*,
+which shares out the free resources. Allocated resources are *held* by the framework, whether they are only offered or
+in use. They become free again when the master calls `recover_resources`. If a framework declines resources, a *filter*
+prevents the same resources from being offered to that framework for a while.
 
 This module keeps the books. `fairness.py` decides the order of the frameworks, and `cycle.py` decides what each
 framework gets.
@@ -58,14 +58,13 @@ class Allocator:
         self._whitelist: frozenset[str] | None = None
         self._paused_until = 0.0
         self._awaited_agents = 0.0
-        """How many agents must be back after a failover, for allocation to resume earlier than `_paused_until`."""
+        """After a failover, allocation resumes before `_paused_until` as soon as this many agents are back."""
 
         self.freed: Callable[[str], None] = lambda agent_id: None
-        """A callback that gets the id of an agent whose resources have become free. The master then calls `allocate`
-        soon.
+        """A callback that gets the id of an agent whose resources have become free, so that the master allocates soon.
 
-        It is not called if a framework declined with `refuse_seconds` of 0. No filter is set in that case, so the
-        framework would get the same offer again and again.
+        The callback is not called if a framework declined with `refuse_seconds` of 0. No filter is set in that case, so
+        an immediate allocation would give the framework the same offer again and again.
         """
 
     # Frameworks.
@@ -79,9 +78,9 @@ class Allocator:
         constraints: Constraints | None = None,
         active: bool = True,
     ) -> None:
-        """Add a framework with the roles, capabilities and offer filters in `info`. Call `allocate()` next.
+        """Add a framework with the roles, capabilities and minimum offer sizes in `info`. Call `allocate()` next.
 
-        The framework may already use resources, as after a failover. Those are reported for each agent, through
+        The framework may already use resources, as after a failover. Report those resources for each agent, through
         `add_agent`.
         """
         assert framework_id not in self._frameworks
@@ -97,9 +96,7 @@ class Allocator:
         suppressed: Iterable[str] = (),
         constraints: Constraints | None = None,
     ) -> None:
-        """Update a framework. If it leaves a role, the resources that it still uses in that role keep counting for the
-        role.
-        """
+        """Update a framework. Resources that it still uses in a role that it has left keep counting for that role."""
         framework = self._frameworks[framework_id]
         previous_roles = framework.roles
         framework.update(info, suppressed, constraints or {})
@@ -173,11 +170,11 @@ class Allocator:
         agent.recount()
 
     def remove_agent(self, agent_id: str) -> None:
-        """Remove an agent, free all resources that were allocated on it, and drop the filters for it.
+        """Remove an agent, free all resources that were allocated on the agent, and drop the filters for the agent.
 
-        When an agent registers again, the master also removes it this way before adding it anew. The caller must
-        rescind the agent's offers. It must not pass their resources to `recover_resources`, because they are freed
-        here.
+        The master also calls this for an agent that registers again, and then adds the agent anew. The caller must
+        rescind the agent's offers, but need not return their resources with `recover_resources`, because the resources
+        are freed here.
         """
         agent = self._agents[agent_id]
         for framework_id, resources in list(agent.used.items()):
@@ -191,7 +188,9 @@ class Allocator:
         self.drop_filters(agent_id)
 
     def drop_filters(self, agent_id: str) -> None:
-        """Drop all frameworks' filters for an agent. Call this if the agent has changed, so that they may want it
+        """Drop all frameworks' filters for an agent.
+
+        Call this if the agent has changed, because a framework that has declined the agent's resources may want them
         now.
         """
         for framework in self._frameworks.values():
@@ -204,8 +203,8 @@ class Allocator:
     def withhold(self, agent_id: str, withheld: Withheld) -> None:
         """Replace the set of an agent's resources that must not be offered for now."""
         if withheld.containers != self._agents[agent_id].withheld.containers:
-            # `containers` tells whether the agent's Docker engine is down, and the agent's offers carry that
-            # information. It has changed, so a framework that has declined the same resources may want them now.
+            # `containers` tells whether the agent's Docker engine is down, and the agent's offers show that. The engine
+            # has just gone down or come back, so a framework that has declined the same resources may want them now.
             self.drop_filters(agent_id)
         self._agents[agent_id].withheld = withheld
         self._agents[agent_id].recount()
@@ -228,14 +227,15 @@ class Allocator:
     def recover_resources(
         self, framework_id: str, agent_id: str, resources: Resources, filters: Filters | None = None
     ) -> None:
-        """Free resources that a framework holds: they were declined or rescinded, or their task has ended.
+        """Free resources that a framework holds, because their offer was declined or rescinded, or their task has
+        ended.
 
         Pass `filters` if the framework declined the resources, or left them unused in an ACCEPT. For `refuse_seconds`,
-        the framework is then not offered the same or fewer resources of that agent in that role. A negative
-        `refuse_seconds` means the default of 5 seconds, and the maximum is 365 days. With 0, no filter is set.
+        the framework is then not offered these resources, or any part of them, on that agent and in that role. A
+        negative `refuse_seconds` means the default of 5 seconds, and the maximum is 365 days. With 0, no filter is set.
 
-        Nothing happens if the agent is unknown or the framework holds nothing there. Raises ResourcesError, and changes
-        nothing, if the framework holds less than `resources`.
+        Nothing happens if the agent is unknown or the framework holds nothing on the agent. Raises ResourcesError, and
+        changes nothing, if the framework holds less than `resources`.
         """
         agent = self._agents.get(agent_id)
         if agent is None or framework_id not in agent.used:
@@ -278,7 +278,10 @@ class Allocator:
         agent.recount()
 
     def add_shared_copies(self, framework_id: str, agent_id: str, copies: Resources) -> None:
-        """Count extra uses of shared volumes. An offer contains such a volume once, but several tasks may use it."""
+        """Count extra uses ("copies") of shared volumes.
+
+        An offer contains a shared volume only once, but the framework may launch several tasks that use the volume.
+        """
         # The amount of a shared volume is its number of copies. In each pass, take one copy of each volume.
         while copies:
             single_copies = copies.map(lambda kind, amount: 1)
@@ -308,10 +311,10 @@ class Allocator:
         self._set_total(agent, apply_conversions(agent.total, conversions))
 
     def _take(self, framework_id: str, agent: AgentAccount, resources: Resources, *, grant: bool) -> None:
-        """Record that a framework holds these resources: for the agent, the framework, the roles and the quota.
+        """Record that a framework holds these resources, in the accounts of the agent, framework, roles and quota.
 
-        `grant` is true for a new offer. Grants are counted: of two frameworks with equal shares, the framework with
-        fewer grants is served first.
+        `grant` is true for a new offer. Grants are counted to break ties: of two frameworks with equal shares, the
+        framework with fewer grants is served first.
         """
         if not resources:
             return

@@ -1,9 +1,9 @@
-"""Tracks quota for the Mesos master's allocator: the guarantees and limits of roles, and how much of them is used.
+"""Tracks quota for the Mesos master's allocator: each role's guarantees and limits, and the role's consumption.
 
 Only a top-level role such as `dev` has a quota. The quota also covers the roles below, such as `dev/web`. Two things
-count against the quota: the resources reserved for these roles, even if unused, and the *open* resources that the
-roles' frameworks hold. Open resources are the scalars that are neither reserved nor revocable, such as ordinary CPUs
-and memory.
+count against the quota. The first is the resources that are reserved for these roles, even if unused. The second is the
+*open* resources that frameworks in these roles use or have been offered. Open resources are the scalars that are
+neither reserved nor revocable, such as ordinary CPUs and memory.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ def top_level_role(role: str) -> str:
 
 
 class QuotaTracker:
-    """Counts reserved and used resources by top-level role. The allocator must report every change to it."""
+    """Counts reserved and used resources by top-level role. The allocator must report every change of those
+    resources.
+    """
 
     def __init__(self) -> None:
         self.guarantees: dict[str, Quantities] = {}
@@ -60,7 +62,7 @@ class QuotaTracker:
         return sums
 
     def compute_shortfall(self, role: str) -> Quantities:
-        """Return the part of the guarantee that the role does not have yet."""
+        """Return how much the top-level role of `role` still lacks to reach its guarantee."""
         guarantee = self.guarantees.get(top_level_role(role))
         return guarantee.minus(self.sum_consumed(role)) if guarantee else Quantities()
 
