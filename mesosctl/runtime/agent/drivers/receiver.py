@@ -186,9 +186,10 @@ class ExecutorDrivers:
         self._api.perform_call(framework, executor, call)
 
     def _authenticate(self, message: Incoming, executor: ExecutorRecord) -> None:
-        """If tokens are required, check that the message was sent to this executor's secret name for the agent.
+        """Check that a message really comes from this executor, if `requires_tokens` is set.
 
-        Otherwise write a record to the audit log, and raise Refusal (403).
+        The message must be addressed to the secret NAME that only this executor was told (see `__init__`). If the check
+        fails, write a record to the audit log, and raise Refusal (403).
         """
         if self._requires_tokens and message.receiver != get_agent_process_name(self._tokens, executor.container_id):
             self._audit.record(None, message.peer, message.name, executor.id, "refused")

@@ -1,13 +1,15 @@
 """Records nested containers on disk, so that the agent can find their processes again after a restart.
 
 Each container has a checkpoint file in `work_dir/meta/nested`, which only root can read. The sandbox would not be a
-safe place, because the task controls it. The files are not synced to disk, because after a crash of the host there are
-no processes left to find.
+safe place, because the task controls the sandbox. The files are not synced to disk, because after a crash of the host
+there are no processes left to find.
 
 Only a process's parent can learn its exit status, and a restarted agent is no longer the parent. A command that may
 outlive the agent is therefore run by a wrapper shell (`WRAPPER_SHELL`). The shell writes the exit status to a second
-file in the same folder. A shell cannot tell whether a command was killed by signal N or exited with 128 + N, so both
-count as killed.
+file in the same folder.
+
+A shell cannot tell whether a command was killed by signal N or exited with the code 128 + N. Both cases are therefore
+reported as "killed by signal N".
 """
 
 from __future__ import annotations
@@ -26,6 +28,13 @@ from msgspec import field
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.protocol.basics import ContainerID
 
+# The wrapper shell first sets traps, so that it survives signals that are meant for the command. SIGTERM also sets
+# `_stopping`, which means that the container is in its grace period. The shell hides its own error messages, and runs
+# the command ("$@") with the original stderr, saved as descriptor 3. The agent may have made the shell a subreaper, so
+# that the command's orphaned processes become the shell's children. After the command has exited, the `while` loop
+# reads the pids of those children into `_rest`, and kills them in at most 100 rounds. During the grace period, the loop
+# waits for the children instead. Finally the shell writes the command's exit status to descriptor 0, which the agent
+# has opened on the status file.
 _WRAPPER_SCRIPT = """\
 trap : HUP INT QUIT USR1 USR2 ALRM
 trap _stopping=1 TERM
@@ -40,15 +49,7 @@ done
 echo $status >&0
 exit $status"""
 WRAPPER_SHELL = ("/bin/sh", "-c", _WRAPPER_SCRIPT, "sh")
-"""The command line of the wrapper shell. The command to run is appended to these arguments.
-
-The shell runs the command, and writes its exit status to file descriptor 0. The agent has opened that descriptor on the
-status file. The first `trap` lets the shell survive signals that are meant for the command.
-
-The agent may make the shell a subreaper, so that the command's orphaned processes become the shell's children. After
-the command has exited, the `while` loop kills these children (`$_rest`), in at most 100 rounds. If the shell has
-received SIGTERM, the container is in its grace period, and the loop waits for the children instead.
-"""
+"""The command line of the wrapper shell. The command to run is appended to these arguments."""
 _SIGNAL_EXIT_CODE_BASE = 128
 """If a command was killed by signal N, a shell reports the exit code 128 + N."""
 
@@ -109,7 +110,7 @@ class NestedCheckpoint:
             return None
 
     def read_all(self) -> Iterator[ContainerRecord]:
-        """Read all checkpoints, except unreadable ones."""
+        """Read all checkpoints. Files that cannot be read are skipped."""
         for path in self._folder.glob("*.json"):
             with suppress(OSError, msgspec.MsgspecError):
                 yield msgspec.json.decode(path.read_bytes(), type=ContainerRecord)

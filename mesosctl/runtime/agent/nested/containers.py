@@ -87,7 +87,7 @@ class Surroundings:
     user: str | None
     environment: Mapping[str, str]
     inside: int | None = None
-    """The pid of a process in the parent container. A new process joins that process's namespaces."""
+    """The pid of a process in the parent container. A new process joins the namespaces of the process with this pid."""
     outlives: bool = False
     """Whether the container keeps running while the agent is down."""
 
@@ -106,14 +106,15 @@ class NestedContainer:
     started: int | None = None
     """When the first process started, in clock ticks since boot.
 
-    This is set only for a container that was taken over after a restart of the agent. None therefore means that the
-    first process is a child of this agent, which can reap it.
+    This field is set only for a container that was taken over after a restart of the agent. If it is None, this agent
+    process has started the container, and can reap the first process as its child.
     """
     is_wrapped: bool = False
     """Whether the first process is the wrapper shell."""
     is_stopping: bool = False
-    """True during the grace period between SIGTERM and SIGKILL, when the other processes may outlive the first
-    process.
+    """Whether the container is in the grace period between SIGTERM and SIGKILL.
+
+    During that period, the container's other processes may outlive its first process.
     """
     has_first_process: bool = True
     """False once the first process has exited."""
@@ -141,7 +142,7 @@ def base_environment(sandbox: str, ip: str) -> dict[str, str]:
 def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | None:
     """Return the directory, user and environment of an executor's container, or None if it is not running.
 
-    The container outlives the agent if its framework has enabled checkpointing.
+    The result has `outlives` set if the executor's framework has enabled checkpointing.
     """
     owners = agent.registry.find_container(container_id)
     if owners is None:
@@ -291,7 +292,7 @@ class NestedContainers:
         """Return the user that a container runs as.
 
         If the container does not exist yet, return its parent's user, because a session with this id would run as that
-        user. The result is None for the agent's own user, and also if neither the container nor its parent is known.
+        user. None means either the agent's own user, or that neither the container nor its parent is known.
         """
         if container := self._containers.get(name_of(container_id)):
             return container.surroundings.user
@@ -315,8 +316,8 @@ class NestedContainers:
             return
 
         cgroup_pids = self._groups.processes(container_id)
-        # There is a grace period only with a control group, because the agent needs the group to find the remaining
-        # processes.
+        # SIGTERM begins a grace period, in which the other processes may outlive the first process. That is possible
+        # only with a control group, because the agent needs the group to find those processes.
         container.is_stopping = number == signal.SIGTERM and cgroup_pids is not None
         # The arguments of `signal_all` are a process group (or None), additional pids and the signal. If the container
         # has no control group, its pids are found by their Unix session (`find_members`) or by their ancestry.
@@ -380,9 +381,10 @@ class NestedContainers:
         return [other for other in self._containers if other.startswith(f"{name}.")]
 
     def _find_surroundings(self, container_id: ContainerID) -> Surroundings:
-        """Return what a new container inherits from the running container `container_id`. Raises NotFoundError.
+        """Return what a new container inherits from its parent, the running container `container_id`.
 
-        That parent may be a container of this class, or the container of an executor.
+        The parent may be a nested container, a standalone container, or the container of an executor. Raises
+        NotFoundError.
         """
         container = self._containers.get(name_of(container_id))
         if container and not container.ended.done():
@@ -447,14 +449,14 @@ class NestedContainers:
         # An attachable container cannot outlive the agent, which holds its input and output.
         surroundings = replace(surroundings, outlives=surroundings.outlives and not attachable)
 
-        # Without a control group of its own, a container needs a subreaper so that its orphans can be found.
+        # Without a control group of its own, a container needs a subreaper so that its orphaned processes can be found.
         needs_subreaper = (
             not attachable and surroundings.inside is not None and self._groups.processes(container_id) is None
         )
         is_wrapped = surroundings.outlives or needs_subreaper
         if is_wrapped:
-            # `arguments[0]` is only the name that the program sees. A wrapper needs the real path, so it gets
-            # `executable` instead.
+            # `arguments[0]` is only the name that the program sees as its own. The shell needs the program's real path,
+            # so `executable` takes the place of `arguments[0]`.
             executable, arguments = WRAPPER_SHELL[0], [*WRAPPER_SHELL, executable, *arguments[1:]]
 
         # If needed, prefix the command with the programs that join the control groups and the parent's namespaces.
@@ -571,12 +573,12 @@ class NestedContainers:
         """Kill what is left of the containers that have exited, reap their first processes, and publish their statuses.
 
         The remaining processes are found by the id of their Unix session, which is the pid of the first process. Once
-        that process is reaped, its pid may be reused by an unrelated process. So killing must come before reaping.
+        the first process is reaped, an unrelated process may get the same pid. So killing must come before reaping.
         """
         exited, self._awaiting_cleanup = self._awaiting_cleanup, []
-        # If a container was taken over after a restart (`started` is set), its first process is not our child, and has
-        # been reaped by another process. Skip such a container if the pid now belongs to a process with a different
-        # start time.
+        # A container that was taken over after a restart has `started` set. Its first process is not our child, and has
+        # already been reaped by another process. Skip such a container if a different process has taken the pid, which
+        # shows in a different start time.
         session_leaders = [
             container.pid
             for container in exited

@@ -116,15 +116,16 @@ class DockerSession(AttachableIO):
         else:
             return
 
-        # `find_members` returns the processes in the command's Unix session, and their descendants. Keep only those
-        # that are in the container's control group. If the agent and the engine run in different PID namespaces, the
-        # engine's pid could otherwise lead to unrelated processes.
+        # `find_members` returns the processes in the command's Unix session, and their descendants. Keep only the
+        # processes that are in the container's control group. Without this filter, unrelated processes could be
+        # signalled if the agent and the engine run in different PID namespaces.
         pids = [
             pid for pid in find_members(exec_info["Pid"]) if exec_info["ContainerID"] in _read_proc_file(pid, "cgroup")
         ]
 
         denied_pids = []
-        # Signal the command's own process first. Its sort key is False, and every other key is True.
+        # Signal the command's own process first. The sort key is "is not the command's pid", and False sorts before
+        # True.
         for pid in sorted(pids, key=exec_info["Pid"].__ne__):
             try:
                 os.kill(pid, number)
@@ -136,7 +137,8 @@ class DockerSession(AttachableIO):
                 nspid_line = _read_proc_file(pid, "status").partition("NSpid:")[2].partition("\n")[0]
                 denied_pids += nspid_line.split()[-1:]
 
-        # An agent that is not root may not be allowed to signal the processes. So it runs `kill` inside the container.
+        # An agent that is not root may not be allowed to signal the processes. In that case, run `kill` inside the
+        # container.
         if denied_pids:
             await self._engine.run(self._container, [SHELL, "-c", f"kill -{int(number)} {' '.join(denied_pids)}"], [])
 

@@ -25,7 +25,8 @@ _CLOSE_SECONDS = 5.0
 class DockerSessions:
     """The sessions in Docker containers, indexed by their full name, such as `PARENT_ID.SESSION_ID`.
 
-    `NestedContainers` does this job outside Docker. Methods with the same name behave alike, and raise the same errors.
+    The class `NestedContainers` keeps track of the sessions outside Docker. Methods with the same name behave alike in
+    both classes, and raise the same errors.
     """
 
     def __init__(self, engine: Engine) -> None:

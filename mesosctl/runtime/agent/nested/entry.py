@@ -17,6 +17,9 @@ from mesosctl.runtime.process.user import build_user_arguments
 
 _NAMESPACES = {"mnt": "mount", "pid_for_children": "pid", "ipc": "ipc", "net": "net", "uts": "uts"}
 """Maps the name of each namespace in /proc/PID/ns to the option of nsenter(1) that enters it."""
+# A shell program with the arguments `GROUP… -- COMMAND…`. It joins each control group, and then executes the command.
+# Writing 0 to a group's file moves the writing process into the group. The file `tasks` of cgroup v1 is preferred,
+# because writing to `cgroup.procs` takes a slow, global lock.
 _JOIN_CGROUPS = """\
 while test "$1" != --; do
     if test -f "$1/tasks"; then echo 0 >"$1/tasks"; else echo 0 >"$1/cgroup.procs"; fi || exit 125
@@ -24,15 +27,14 @@ while test "$1" != --; do
 done
 shift
 exec "$@\""""
-"""A shell program that joins the control groups listed before `--`, and executes the remaining arguments.
-
-Writing 0 to a group's file moves the writer into the group. The file `tasks` of cgroup v1 is preferred, because writing
-to `cgroup.procs` takes a slow, global lock.
-"""
 _CHANGE_DIRECTORY = 'cd "$1" && shift && exec "$@"'
+"""A shell program with the arguments `DIRECTORY COMMAND…`. It executes the command in that directory."""
 _VARIABLE_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _HIDDEN_PREFIX = "MESOS_HELD_"
-"""This is put before the name of each of the container's environment variables, until the user has been switched."""
+"""A prefix that hides the container's environment variables while the chain runs as root.
+
+For example, `PATH` is passed as `MESOS_HELD_PATH`.
+"""
 
 
 @dataclass(frozen=True)
@@ -62,16 +64,19 @@ def build_entry(
     if not groups and not namespaces:
         return None
 
+    # Each step of the chain executes the next step. The argument "sh" after a shell program only becomes the shell's
+    # `$0`.
     command = ["/bin/sh", "-c", _JOIN_CGROUPS, "sh", *groups, "--"]
     if namespaces:
         command += ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for name, option in namespaces.items()), "--"]
         command += ["/bin/sh", "-c", _CHANGE_DIRECTORY, "sh", directory]
-    # The result has the uid (`user`) and the gid (`group`). It is empty if the user need not be switched.
+    # `user_ids` has the uid (`user`) and the gid (`group`). It is empty if the user need not be switched.
     if user_ids := build_user_arguments(user):
         command += ["setpriv", f"--reuid={user_ids['user']}", f"--regid={user_ids['group']}", "--init-groups", "--"]
 
     # The steps above run as root, so the container's PATH or LD_PRELOAD must not take effect until the user has
-    # changed. The variables are passed under other names, and a last shell restores them.
+    # changed. The variables are therefore passed with `_HIDDEN_PREFIX`, and a last shell gives them their real names
+    # back.
     names = [*filter(_VARIABLE_NAME.fullmatch, environment)]
     renamed_variables = {f"{_HIDDEN_PREFIX}{name}": environment[name] for name in names}
     restore_script = "".join(

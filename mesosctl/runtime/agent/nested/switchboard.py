@@ -1,8 +1,9 @@
 """Relays input and output between a nested container and the API clients that attach to it.
 
 The agent holds the other end of the container's pipes or terminal. It copies the output to every attached client and,
-optionally, to files in the sandbox. The slowest client sets the pace. Output that is written before the first client
-attaches is buffered for that client; when the buffer is full, the oldest output is dropped.
+optionally, to files in the sandbox. If a client reads slowly, the container's output waits for that client. Output that
+is written before the first client attaches is buffered for that client. When this buffer is full, the oldest output is
+dropped.
 """
 
 from __future__ import annotations
@@ -207,7 +208,8 @@ async def _read_chunks(descriptor: int) -> AsyncIterator[bytes]:
         except BlockingIOError:
             await _wait_until_ready(descriptor)
             continue
-        except OSError:  # a terminal that no process has open any more
+        # Reading from a terminal fails once no process has the terminal open any more.
+        except OSError:
             return
         if not data:
             return

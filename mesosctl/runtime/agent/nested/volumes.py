@@ -40,8 +40,8 @@ def make_volumes(
     """
     if info.type is ContainerInfo.Type.DOCKER:
         raise ValueError("A nested container cannot be of type DOCKER")
-    # Refuse the fields that are not implemented for nested containers. The tasks of a pod run in nested containers, so
-    # the same list of fields applies.
+    # Refuse the fields that are not implemented for nested containers. `Place.POD` selects those fields, because the
+    # tasks of a pod are nested containers too.
     if problem := describe_unsupported_field(info, Place.POD, "container"):
         raise ValueError(problem)
 
