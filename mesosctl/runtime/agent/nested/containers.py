@@ -144,10 +144,10 @@ def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | 
 
     The result has `outlives` set if the executor's framework has enabled checkpointing.
     """
-    owners = agent.registry.find_container(container_id)
-    if owners is None:
+    framework_and_executor = agent.registry.find_container(container_id)
+    if framework_and_executor is None:
         return None
-    framework, executor = owners
+    framework, executor = framework_and_executor
     if executor.state is ExecutorState.TERMINATED:
         return None
 
