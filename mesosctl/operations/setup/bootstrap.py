@@ -47,7 +47,9 @@ class BootstrapPlan(Plan):
     exposure: str = ""
     """A warning that says who will be able to run commands as root, if new hosts are set up without passwords."""
     lost_data: Problem | None = None
-    """The loss of data to warn about, if ZooKeeper's servers were reinstalled. `bootstrap` does not repair it."""
+    """The loss of data to warn about, if ZooKeeper's servers were reinstalled. `bootstrap` does not restore the
+    data.
+    """
 
 
 @dataclass
@@ -66,7 +68,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     may_shrink = True
     """Accept an inventory in which only one of the cluster's servers is left.
 
-    Such an inventory would otherwise be assumed to describe another cluster.
+    Other operations refuse such an inventory, because they assume that it describes another cluster.
     """
     shows_left_out = True
     """Tell the operator about default settings that cannot be applied to this cluster."""
@@ -115,8 +117,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
             return replace(previewed, upgrade=new_version)
 
-        # With --yes, this dry run served only to detect an upgrade. It is dropped, so that nothing is shown, and the
-        # steps are applied even if it found no difference.
+        # With --yes, this dry run served only to detect an upgrade. Return the plan without the dry run. Nothing is
+        # then shown, and the steps are applied even if the dry run found no difference.
         return previewed if context.shows_preview or previewed.report.interrupted else plan
 
     def apply(self, plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
@@ -147,6 +149,7 @@ def _apply_as_upgrade(plan: BootstrapPlan, context: ClusterWriter) -> canary.Upg
         # An interrupted run has begun this upgrade, and has already kept the previous version.
         return canary.roll_out(context, before={}, canaries=(), steps=plan.steps, implicit=True)
 
+    # If an earlier upgrade can still be rolled back, make that upgrade final first.
     if plan.upgrade.finalizes_earlier:
         canary.finalize_earlier(context)
 
@@ -179,7 +182,7 @@ def _find_masters_lacking_logins(context: ClusterReader) -> list[Host]:
 def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
     """Refuse a `--limit` that configures agents, but skips the stage that upgrades them.
 
-    The agents' present release may be unable to start with the new configuration.
+    The version that the agents run now may be unable to start with the new configuration.
     """
     only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs_software(context)
     if only_configures and implicit.may_be_due(context):
@@ -189,8 +192,9 @@ def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
 def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
     """Refuse a run with `--limit` that raises the cluster's edition while some hosts still need an upgrade.
 
-    An edition is a numbered set of defaults for the inventory. Such a run would record the new edition, and leave the
-    upgrade for later. A rollback of that upgrade could not undo the edition.
+    An edition is a numbered set of default values for the inventory. The limited run would switch the cluster to the
+    new defaults, and leave the upgrade for later. If that upgrade were then rolled back, the old software would be left
+    with the new defaults.
     """
     is_limited = not context.selects_all_hosts or context.limit.stages is not None
     refusals = edition.check_before_upgrade(context.cluster, context.facts)
@@ -224,7 +228,8 @@ def describe_exposure(context: ClusterReader) -> str:
 def _find_loss_to_announce(context: ClusterReader) -> Problem | None:
     """Return the problem to warn of if ZooKeeper's servers were reinstalled, and so have lost their data.
 
-    Returns None if the method `check` will refuse the run for that loss, because the refusal already describes it.
+    Returns None if `detect_lost_data` reports the loss too. In that case the method `check` refuses the run, and the
+    refusal already describes the loss.
     """
     loss = disasters.detect_reinstalled_servers(context.cluster, context.facts)
     return loss if loss and not disasters.detect_lost_data(context.cluster, context.facts) else None

@@ -54,6 +54,7 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     tell: Callable[[str, int, int], None]
     """A callback for the progress. It gets what is being fetched, the bytes received, and the expected total."""
     _parts: Path = field(init=False)
+    """The folder for the downloads. `scope` sets it."""
 
     @contextmanager
     def scope(self, *, dry_run: bool) -> Iterator[None]:

@@ -20,7 +20,7 @@ from mesosctl.model import Cluster
 from mesosctl.operations.setup import rendered
 
 MAX_CHARACTERS_OF_COPIES = 100_000_000
-"""The limit for the total size of all hosts' copies of one file. A larger file is written only once."""
+"""The limit for the total size of all hosts' copies of one file. Above this limit, the file is written only once."""
 SHARED_FOLDER = "_shared"
 """The folder for files that are written once. No host can have this name."""
 
@@ -59,8 +59,8 @@ def _write_trees(
 ) -> None:
     """Write each host's folder and the shared folder.
 
-    Since an earlier run, a file may have moved from the hosts' folders to the shared folder, or back. The copies in the
-    old place are deleted.
+    The folder may have been rendered before. A file that was in the hosts' folders then may be shared now, or the other
+    way round. The copies in the old place are deleted.
     """
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]

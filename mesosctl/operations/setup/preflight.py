@@ -79,8 +79,9 @@ def have_passed(results: Sequence[Problem]) -> bool:
 def check_new_hosts(context: ClusterReader) -> None:
     """Raise RefusedError if a new host fails a check, unless the operator has accepted that check's id.
 
-    A host is new if it has no services yet. Warnings are printed. Results for the other hosts are ignored, because
-    `bootstrap` must be able to run in order to repair them, for example after a certificate has expired.
+    A host is new if it has no services yet. Warnings about new hosts are printed. Results for hosts that are already
+    set up are ignored, because `bootstrap` must be able to repair such hosts, for example after a certificate has
+    expired.
     """
     new_hosts = _find_new_hosts(context)
     if not new_hosts:

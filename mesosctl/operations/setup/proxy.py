@@ -34,10 +34,10 @@ STEPS = (
     Step(Stage("proxy-ingress", "The ingress", ()), services.ingress_resources),
     Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager_resources),
 )
-"""The steps of both operations.
+"""The steps of both operations. Each step pairs a named stage with a function that returns the desired files.
 
 The first step writes the settings of every tool, and restarts Docker. The other steps update the cluster's services
-that use the proxy. With `canary`, one host is updated first, and the others follow only if it works.
+that use the proxy. With `canary`, one host is updated first, and the others follow only if that host still works.
 """
 
 
@@ -51,7 +51,10 @@ class SetProxy(StepsOperation):
     tries_proxy = True
 
     def __init__(self, url: str | None = None) -> None:
-        """If `url` is given, it replaces the proxy's URL in the inventory. Raises UsageError if it is not valid."""
+        """Prepare the operation. A given `url` replaces the proxy's URL in the inventory.
+
+        Raises UsageError if `url` is not valid.
+        """
         super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
         self._url = _parse_proxy_url(url) if url else None
 
@@ -64,7 +67,7 @@ class SetProxy(StepsOperation):
         return replace(plan, changes_this_machine=True)
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
-        # The plan carries the context that it was made with. Unlike `context`, that one has the edited inventory.
+        # Use the context that the plan was made with, because only that context has the edited inventory.
         edited = plan.changes[0].context
         proxy_gate.check_changed_proxy_settings(edited, command=self.action, always=True)
         print_proxy_warnings(edited, overrides=True)
@@ -121,8 +124,8 @@ class UnsetProxy(StepsOperation):
 
 def _make_unset_step(step: Step) -> Step:
     """Return a step that applies `step` as if the cluster had no proxy."""
-    # Only the desired files and services are computed without the proxy. The rest of the run still sees the real
-    # cluster, so that diffs still mask the proxy's password.
+    # Only the desired files and services are computed without the proxy. The rest of the run sees the real cluster, so
+    # that it knows the proxy's password and hides it in diffs.
     return Step(
         step.stage, lambda cluster, host, facts: step.resources(_without_proxy(cluster), host, facts), Effect.REMOVE
     )
@@ -173,7 +176,7 @@ def _warn_of_overrides(context: ClusterReader) -> None:
         run.gather()
         by_host = proxy_overrides.gather(run)
     for hosts, override in proxy_gate.group_by_finding(by_host):
-        # Maven needs no warning, because this run will repair Maven's settings.
+        # Skip Maven, because this run will itself correct Maven's settings.
         if override.tool != "maven":
             proxy_gate.warn_of_finding(context, hosts, override)
 

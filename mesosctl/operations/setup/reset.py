@@ -2,7 +2,8 @@
 
 A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. Each `Step` has a named
 stage, and a function that returns a host's "resources": files, packages, services and commands. A reset reverts each
-resource. So the `Command` resources in this module do their work in `revert`, and their `apply` is never run.
+resource. To revert a `Command`, the host runs the command's `revert` script if its `check` script succeeds. The `apply`
+script is never run, so the commands in this module set it to `false`.
 
 In that reversed order, the agents first stop their tasks. Then the services stop, their data is deleted if `--data` was
 given, and the software is uninstalled. The operator's SSH key is removed near the end. mesosctl keeps *notes* on each
@@ -157,8 +158,8 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
 def _covers_whole_ensemble_with_data(context: ClusterReader) -> bool:
     """Return whether the reset covers a whole ZooKeeper ensemble that has data.
 
-    Only such a reset leaves the cluster's secrets on the hosts, with the data. If the cluster keeps running on other
-    servers, a host that leaves it must not keep the secrets.
+    Only such a reset leaves the cluster's secrets on the hosts, together with the data. If the cluster keeps running on
+    other servers, a departing host must not keep the secrets.
     """
     cluster = context.cluster
     servers = cluster.with_role(Role.ZOOKEEPER)
@@ -166,6 +167,7 @@ def _covers_whole_ensemble_with_data(context: ClusterReader) -> bool:
         return False
 
     server_facts = [context.facts[host.name] for host in servers if host.name in context.facts]
+    # A server that lists more members than the inventory belongs to a larger ensemble.
     is_whole_ensemble = all(len(facts.zookeeper.peers) <= len(servers) for facts in server_facts)
     return is_whole_ensemble and any(get_server_data(cluster, facts).commits for facts in server_facts)
 
@@ -236,18 +238,16 @@ def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
             return [item for item in declared if not _is_operator_key(item)]
         if "ssh_keys" not in step.stage.components:
             return declared
-        # The added resource comes first in the list, so it is undone last. Before that, the ordinary resource removes
-        # the keys of the account that we log in with. It must find these keys still in place, so that it also deletes
-        # the host's notes about them.
+        # The added resource removes the keys from all accounts. It comes first in the list, so it is undone last. The
+        # order matters: the ordinary resource for our own account deletes the host's notes about our keys only if it
+        # still finds those keys in place.
         return [accounts.build_cluster_key_removal(cluster), *declared]
 
     return Step(step.stage, resources)
 
 
 def _spare_secrets(step: Step) -> Step:
-    """Return a copy of `step` that deletes neither the key of the apps' secrets nor the host's copy of the
-    passwords.
-    """
+    """Return a copy of `step` that keeps the key of the apps' secrets, and the host's copy of the passwords."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
@@ -305,12 +305,14 @@ def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
     """Return a resource whose reversal deletes what our services wrote into a folder.
 
     The folder itself is removed later, when its component is uninstalled. If the host's notes do not list the folder as
-    ours, other programs may use it too. In that case, only the entries of installed services are deleted.
+    ours, other programs may use the folder too. In that case, only the entries of installed services are deleted.
     """
     quoted = shlex.quote(path)
     entries = shlex.quote(format_entries(folder.entries))
     in_use = shlex.quote(format_entries(folder.in_use))
-    # `is_ours`, `has_own_entries`, `own_entries` and `delete_entry` are shell functions of the script on the host.
+    # The scripts use shell functions that are defined on the host. Both scripts first choose the list of entries,
+    # depending on whether `is_ours` finds the folder in the notes. `has_own_entries` then tests whether any of these
+    # entries exists, and `own_entries` calls `delete_entry` for each of them.
     select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
     return Command(
         name=f"the cluster's files in {path}",
@@ -321,7 +323,9 @@ def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
 
 
 def _list_first_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that are undone first, while all services still run. They stop the agent's tasks."""
+    """Return the resources that are undone first, while all services still run. Undoing them stops the agent's
+    tasks.
+    """
     return [item for component in _find_installed_components(facts) for item in component.before_reset(facts)]
 
 
@@ -387,9 +391,10 @@ def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
 
 def _make_notes_cleanup() -> Resource:
-    """Return a resource whose reversal deletes the folder of notes, if every change that they list is undone.
+    """Return a resource whose reversal deletes the folder of notes, if every change in the notes is undone.
 
-    Unix accounts are never removed, so the `user` lines in the notes do not count.
+    The file `manifest` has a line for each change that is still in place. Unix accounts are never removed, so their
+    lines, which begin with `user`, do not count. The check therefore succeeds if the file has no other line.
     """
     return Command(
         name=f"folder {STATE_DIR}",

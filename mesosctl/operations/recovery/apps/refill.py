@@ -1,15 +1,15 @@
 """Copies a backup's data into the persistent volumes of one app, for `mesosctl restore --app`.
 
 `plan_refill` matches the instances in the backup with the app's present instances. `Refill` then "holds" the present
-instances, which means that Marathon keeps them stopped. It fills their volumes, and releases the holds.
+instances, which means that Marathon keeps them stopped. `Refill` fills their volumes, and releases the holds.
 
-All instances are stopped together, because a member of a database that kept running would replicate its damaged data to
-the other members. The holds never expire: once one volume has been filled, no instance may start before all volumes
-have been filled.
+All instances are stopped together. If one member of a database kept running, it would replicate its damaged data to the
+restored members. The holds never expire: once one volume has been filled, no instance may start before all volumes have
+been filled.
 
 Marathon calls an instance with persistent volumes a `Resident`. A resident's `site` is its agent and its volumes, and
-is None until the volumes have been created. A resident is `suspended` if it was stopped by scaling its app down. It
-then keeps its volumes.
+is None until the volumes have been created. A resident is `suspended` if it was stopped by scaling its app down. A
+suspended resident keeps its volumes.
 """
 
 from __future__ import annotations
@@ -71,12 +71,16 @@ class RefillPlan:
     untouched: Sequence[StoredVolume]
     """The app's volumes that keep their contents, because the backup has no data for them."""
     stranded: Sequence[Resident]
-    """Suspended instances that cannot use their volumes. They are removed, and new instances take their place.
+    """Suspended instances that cannot use their volumes. These instances are removed, and new instances take their
+    place.
 
-    The volumes are either lost or "orphaned", which means reserved under a framework id that Marathon no longer has.
+    The volumes are normally "orphaned": reserved under a framework id that Marathon no longer has. With an old
+    Marathon, the instances in `lost` are listed here too.
     """
     lost: Sequence[Resident] = ()
-    """Instances whose volumes are not reported by any agent. They give up these volumes, and get new ones."""
+    """Instances whose volumes are not reported by any agent. These instances give up their volumes, and get new
+    volumes.
+    """
 
     @property
     def targets(self) -> list[Resident]:
@@ -91,9 +95,9 @@ class RefillPlan:
     def needs_renaming(self) -> bool:
         """Whether an instance may have to be renamed to the host name that goes with its data.
 
-        An instance's host name is its own name, such as `db-0`, and not the name of its agent. Renaming may be needed
-        whenever data goes to an instance with another id. The exception is a single saved instance whose name ends in
-        `-0`, because an app's only instance gets that name anyway.
+        The host name here is the name of the instance's container, such as `db-0`, and not the name of its agent.
+        Renaming may be needed whenever data goes to an instance with another id. The exception is a single saved
+        instance whose name ends in `-0`, because an app's only instance gets that name anyway.
         """
         with_hostname = (item for item in self.assignments if item.saved.hostname)
         reassigned = [item.saved for item in with_hostname if not (item.target and item.target.id == item.saved.id)]
@@ -105,8 +109,8 @@ def plan_refill(
 ) -> RefillPlan:
     """Match the backup's instances with the app's present instances, and return which volume gets which data.
 
-    `definition` is the definition that the app will have. `users` is a snapshot of all residents and of the agents'
-    volumes. `is_new` means that the restore creates the app.
+    `definition` is the definition that the app will have. `users` is not about people: it is a snapshot of the agents'
+    volumes and of the residents that use them. `is_new` means that the restore creates the app.
 
     An instance "starts over" when it gives up its lost volumes and is held with new volumes. `can_start_over` is False
     for the Marathon of mesosctl before 0.7, which does not support that.
@@ -158,8 +162,8 @@ def plan_refill(
 def _map_volume_names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
     """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if a name has no match.
 
-    If the backup and the definition each have a single volume, the two names may differ. An app that was created again
-    may call its volume something else.
+    Names must normally be equal. But if the backup and the definition each have a single volume, those two volumes
+    match whatever their names, because an app that was created again may call its volume something else.
     """
     saved = sorted({volume.path for volume in app.volumes})
     if len(saved) == len(defined) == 1:
@@ -275,7 +279,9 @@ class Refill:
         self._data = data
         self._renames = renames
         self._newly_held: list[Resident] = []
-        """The instances that this refill has put on hold, if they already had volumes and were not held before."""
+        """The instances to release again if the refill fails early: those that had volumes, and were not held
+        before.
+        """
         self._volumes_may_have_changed = False
         self._released: list[Resident] = []
 
@@ -309,7 +315,7 @@ class Refill:
     def _hold_all(self) -> dict[str, Resident]:
         """Hold all target instances and wait until they have stopped. Return them by the id of their saved instance.
 
-        New volumes are created first, so that no running instance is stopped before all instances have their volumes.
+        Missing volumes are created first. If that fails, no running instance has been stopped yet.
         """
         held = {}
         with self._connect_residents() as residents:
@@ -448,7 +454,8 @@ class Refill:
         with self._context.apis() as apis:
             for instance in instances:
                 Residents(apis.marathon).release(instance.id, HOLD)
-            # Reset the app's launch delay, if it has one. The app may have been crashing on its damaged data for hours.
+            # Reset the app's launch delay, if it has one. The app may have been crashing on its damaged data for hours,
+            # and Marathon would then wait a long time before the next launch.
             if any(item.id == self._plan.app and not item.delay.overdue for item in apis.marathon.queue()):
                 with suppress(NotFound):
                     apis.marathon.reset_delay(self._plan.app)

@@ -1,4 +1,4 @@
-"""Compares the cluster's secrets with those in a backup, and sets the missing ones, for `mesosctl restore --app`.
+"""Compares the cluster's secrets with a backup's, and sets the missing secrets, for `mesosctl restore --app`.
 
 A secret is a value that Marathon stores for apps, encrypted, in ZooKeeper. Only the secrets that the restored apps use
 are examined. A secret that exists in the cluster is never overwritten.
@@ -101,9 +101,10 @@ def set_missing(context: ClusterWriter, marathon: MarathonClient, secrets: Seque
 
 
 def _read_present_records(context: ClusterReader, backup: Data, names: Sequence[str]) -> Data:
-    """Read the cluster's records of these secrets from ZooKeeper. After an error, return those read so far.
+    """Read the cluster's records of these secrets from ZooKeeper. After an error, return the records read so far.
 
-    Marathon's API cannot be used for this, because it never returns the value of a secret.
+    Marathon's API cannot be used for this, because it never returns the value of a secret. `backup` only supplies the
+    path of each record, which is the same in every cluster.
     """
     from mesosctl.clients.zookeeper import open_session
 
