@@ -1,11 +1,11 @@
 """Converts Marathon's responses about an app or a pod into one common form, `AppState`.
 
 With an `AppState`, commands can show, wait for and move instances without knowing whether they belong to an app or a
-pod. It has the instances and their addresses, the reasons why instances are waiting to be launched, and the last
-failure.
+pod. The state includes the instances with their addresses, the reasons why instances are waiting to be launched, and
+the last failure.
 
 The Marathon that comes with mesosctl also sends a `diagnosis`, which has the app's status and the cause of that status.
-Apache Marathon sends no diagnosis, so this module then derives the status and the cause from the other fields.
+Apache Marathon sends no diagnosis. In that case, this module derives the status and the cause from the other fields.
 """
 
 from __future__ import annotations
@@ -105,15 +105,16 @@ class Instance:
     healthy: bool | None = None
     """The result of the instance's health checks.
 
-    It is None if the app has no health checks, if they have no result yet, or if the instance is unreachable.
+    The value is None if the app has no health checks, if the checks have no result yet, or if the instance is
+    unreachable.
     """
     outdated: bool = False
     """Whether the instance runs an older configuration than the app's current one."""
     since: str = ""
-    """When it was started or staged. For a pod, when its status last changed."""
+    """When the task was started or staged. For a pod, this is when the instance's status last changed."""
     version: str = ""
     containers: tuple[str, ...] = ()
-    """For a pod, the ids of its containers' tasks. `task` is then the id of the instance."""
+    """For a pod's instance, the task id of each container. For an app's task, this is empty."""
     ready: bool = False
     """Whether the instance runs, and has passed its latest health and readiness checks."""
     ending: bool = False
@@ -164,7 +165,7 @@ class TaskFailure:
 
     @property
     def age(self) -> float:
-        """Seconds since it happened; infinite if its time cannot be read."""
+        """The seconds since the failure, or infinity if the time of the failure cannot be parsed."""
         try:
             return server_time.now() - datetime.fromisoformat(self.at).timestamp()
         except (ValueError, TypeError):
@@ -193,7 +194,7 @@ class AppState:
     spec: Spec = field(compare=False, repr=False)
     """The definition. For an app, this includes the status fields that Marathon adds, such as `tasks`."""
     wanted: int
-    """The number of instances that its definition asks for."""
+    """The number of instances that the definition asks for."""
     instances: tuple[Instance, ...]
     """The instances that have been launched."""
     reserved: tuple[Instance, ...]
@@ -217,7 +218,7 @@ class AppState:
 
     @property
     def volumes(self) -> Sequence[Spec]:
-        """The volumes in its definition."""
+        """The volumes in the definition. An app lists them under `container`, and a pod lists them at the top level."""
         return (self.spec.get("container") or self.spec).get("volumes") or ()
 
     @property
@@ -272,9 +273,10 @@ class AppState:
         return [url for url in self.urls if url.required and url.state == state]
 
     def instance(self, name: str) -> Instance:
-        """Return the instance that `name` identifies. It is either a host name or, failing that, a part of a task id.
+        """Return the instance that `name` identifies.
 
-        Raises UsageError unless exactly one instance matches.
+        `name` is first tried as a host name, and then as a part of a task id. Raises UsageError unless exactly one
+        instance matches.
         """
         matches = [instance for instance in self.instances if name == instance.host]
         matches = matches or [instance for instance in self.instances if any(name in task for task in instance.tasks)]
@@ -333,7 +335,7 @@ class AppState:
 
     @property
     def cause(self) -> str:
-        """Why the app is failing, waiting or unhealthy; "" if it is not, or if that is unknown."""
+        """Why the app is failing, waiting or unhealthy. This is "" if the app is fine, or if the cause is unknown."""
         return self.diagnosis.message if self.diagnosis else str(self.waiting or "")
 
     @property
@@ -361,8 +363,8 @@ def build_states(
 ) -> dict[str, AppState]:
     """Return the state of each of these apps and pods, by id.
 
-    `queue` is Marathon's launch queue, and `deployments` are its running deployments. If `deployments` is omitted, each
-    state's `actions` is empty, and so is `deployments` in the state of a pod.
+    `queue` is Marathon's launch queue, and `deployments` are its running deployments. The field `AppState.actions` is
+    filled from `deployments`. For a pod, `AppState.deployments` is also filled from that argument.
     """
     queued = {item.id: _read_queue_item(item) for item in queue}
     actions = _collect_current_actions(deployments)
@@ -405,8 +407,8 @@ def _build_app_state(
 
     crash_loop = _read_crash_loop(app.diagnosis)
     failure = _read_task_failure(app.last_task_failure) if app.last_task_failure else None
-    # Marathon's `lastTaskFailure` ignores tasks that exit with 0, but the diagnosis counts them as crashes. So the
-    # crash loop may have a more recent failure.
+    # Marathon's `lastTaskFailure` ignores tasks that exit with status 0, but the diagnosis counts such exits as
+    # crashes. So the crash loop may have a more recent failure.
     if crash_loop:
         last_crash = crash_loop.last
         if not failure or (failure.task != last_crash.task and failure.at < last_crash.at):
@@ -474,7 +476,7 @@ def _mark_if_host_absent(instance: Instance, diagnosis: Diagnosis | None) -> Ins
     """Return the instance, marked as unreachable if its agent has not come back since a failover of the Mesos master.
 
     Marathon keeps reporting the last known state of such an instance, so that load balancers keep sending requests to
-    it. But users must not mistake that state for the current state.
+    the instance. But that state may be outdated, and should not be shown to users as current.
     """
     if diagnosis and instance.host in diagnosis.absent_hosts:
         return replace(instance, state="TASK_UNREACHABLE", healthy=None)
@@ -551,7 +553,7 @@ def _judge_pod_health(instance: PodInstanceState, *, checked: bool) -> bool | No
 
 
 def _find_last_pod_failure(history: Sequence[PodTermination]) -> TaskFailure | None:
-    """Return the last failure in a pod's termination history. The history does not say on which host it happened."""
+    """Return the last failure in a pod's termination history. The history does not record the host of a failure."""
     if not history:
         return None
     last = max(history, key=lambda termination: termination.terminated_at)

@@ -1,10 +1,11 @@
 """Measures the actual CPU and memory usage of Mesos agents and their containers, by asking the agents directly.
 
-mesosctl's own master collects these figures itself, but Apache's master does not, so this module is the fallback for
+mesosctl's own master collects these figures itself, but Apache's master does not. So this module is the fallback for
 Apache Mesos.
 
-Apache's agent does not report useful figures for the whole host. It counts the page cache as used memory, and gives a
-load average instead of CPU time. So this module takes the sum of the containers as the usage of the host.
+Apache's agent does not report useful figures for the whole host: it counts the page cache as used memory, and gives a
+load average instead of CPU time. So this module adds up the usage of the containers, and reports the sum as the usage
+of the host.
 """
 
 from __future__ import annotations

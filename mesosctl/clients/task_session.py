@@ -63,8 +63,8 @@ class CannotRunError(MesosctlError):
 def choose_instance(state: AppState, name: str | None) -> Instance:
     """Return the instance in which to run the command. Raises MesosctlError if there is none.
 
-    `name` is a host name or a part of a task id. Without a name, a running instance is chosen. An instance is preferred
-    if it has the current configuration and is not unhealthy.
+    `name` is a host name or a part of a task id. Without a name, a running instance is chosen. Instances with the
+    current configuration are preferred, then instances that are not unhealthy, and then the oldest.
     """
     if name:
         return state.instance(name)
@@ -81,9 +81,9 @@ def choose_task(id: str, instance: Instance, container: str | None, running: Cal
 
     `id` is the id of the app or pod. An app's instance has a single task, and the returned name is "".
 
-    A pod's instance has a task for each container, and `container` selects one of them by name. By default, the first
-    running container is chosen. `running` is a function that tells whether the task with a given id is running. Raises
-    UsageError if there is no such container.
+    A pod's instance has a task for each container. The argument `container` selects a container by name, and the
+    default is the first running container. `running` is a function that tells whether the task with a given id is
+    running. Raises UsageError if there is no such container.
     """
     # The task id of a pod's container is the instance's id, a dot, and the container's name, perhaps with a suffix.
     tasks = {task.removeprefix(f"{instance.task}.").partition(".")[0]: task for task in instance.containers}
@@ -111,9 +111,9 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
                 container_ids = [
                     (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
                 ]
-                # Use the newest status that has a container id. In a pod, a task's first status has the id of the
-                # executor's container instead of the task's, and a command there might run as root. Only if no status
-                # has an id is the executor's container used.
+                # Use the container id from the newest status that has one. Older statuses can be wrong: in a pod, a
+                # task's first status has the id of the executor's container, where a command might run as root. Fall
+                # back on the executor's container only if no status has a container id.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
                     newest = next(filter(None, reversed(container_ids)), {"value": executor["container"]})
                     containers[task["id"]] = ContainerId(newest)
@@ -166,9 +166,7 @@ class TaskAgent:
         return dict(answer.json.get(kind.lower(), {})) if answer.body else {}
 
     def make_error(self, status: int, body: bytes) -> SessionError:
-        """Return the error for an unsuccessful response of the agent. It includes advice if the cause is a known
-        one.
-        """
+        """Return the error for an unsuccessful response of the agent, with advice if the cause is known."""
         message = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
 
         if status == 401:
@@ -216,7 +214,7 @@ class TaskSession:
         self._input_failure = ""
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
-        """Start the command with these environment variables. With a `size`, it gets a terminal.
+        """Start the command with these environment variables. A `size` (rows, columns) gives the command a terminal.
 
         Raises MesosctlError.
         """

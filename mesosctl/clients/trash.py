@@ -45,37 +45,43 @@ def id_prefix(app: str) -> str:
 class StoredVolume(Volume):
     """A live volume, or a destroyed volume in the trash. Times are in seconds since the epoch, or None if unknown.
 
-    The last four fields tell how safe the data are in the trash. Once a disk is fuller than `trash_limit`, the agent
-    may delete entries before they expire. During an entry's first day, the agent waits until the disk is almost
-    completely full.
+    The last four fields tell how safe the volume's data would be in the trash. They refer to three levels of disk
+    usage, from lowest to highest:
+
+    1. The warning level, a little below `trash_limit`. `room_until_filling` is the distance to this level.
+    2. `trash_limit`. Above it, the agent may delete entries before they expire. `trash_room` is the distance.
+    3. An almost completely full disk. Only then does the agent delete entries that are less than a day old.
+       `young_trash_room` is the distance.
     """
 
     entry: str = ""
-    """The id of its entry in the trash, or "" for a live volume."""
+    """The volume's id in the trash, or "" for a live volume."""
     disk: str = ""
-    """The root directory of its disk. Data is never moved from one disk to another."""
+    """The root directory of the volume's disk. Data is never moved from one disk to another."""
     used_bytes: int | None = None
     since: float | None = None
     """For a live volume, when it was created. For an entry, when its volume was destroyed."""
     expires: float | None = None
     claim: str = ""
-    """If an entry is to be restored into a future volume, the prefix of that volume's persistence id. Otherwise "".
+    """Set if the entry is to be restored into a volume that does not exist yet. Otherwise "".
 
-    The next new volume on the entry's disk whose id has this prefix starts with the entry's data.
+    The value is a prefix of persistence ids. The next volume that is created on the entry's disk with a matching id
+    starts with the entry's data.
     """
     empty: bool = False
     used_by: tuple[str, ...] = ()
-    """The ids of the executors that use it."""
+    """The ids of the executors that use the volume."""
     trash_room: int | None = None
     """How many more bytes fit on the disk before it reaches `trash_limit`, or None if there is no limit."""
     room_until_filling: int | None = None
-    """How many more bytes fit on the disk before it is close enough to `trash_limit` to deserve a warning."""
+    """How many more bytes fit on the disk before it reaches the warning level."""
     trash_limit: float | None = None
     """How full the disk must be, as a fraction, for the agent to delete entries early."""
     young_trash_room: int | None = None
-    """Like `trash_room`, but up to the higher limit that applies during an entry's first day.
+    """How many more bytes fit on the disk before even an entry that is less than a day old may be deleted.
 
-    It is None after that day. Agents up to release 0.6.0 have no higher limit, and also report None.
+    This is None for an older entry. It is also None on agents of mesosctl 0.6.0 or earlier, which give new entries no
+    special protection.
     """
 
     @property
@@ -110,7 +116,7 @@ class StoredVolume(Volume):
 
 @dataclass(frozen=True, slots=True)
 class DeletedEntry:
-    """An entry of the trash that its agent deleted before it expired, to free a disk."""
+    """An entry of the trash that the agent deleted early, in order to free disk space."""
 
     host: str
     app: str
@@ -137,9 +143,7 @@ class Holdings:
     deleted_early: tuple[DeletedEntry, ...] = ()
 
     def select_apps(self, is_selected: Callable[[str], bool]) -> Holdings:
-        """Return a copy with only the tasks and volumes of certain apps and pods. `is_selected` is called with their
-        ids.
-        """
+        """Return a copy with only the tasks and volumes of the apps and pods whose ids pass `is_selected`."""
         return replace(
             self,
             tasks=tuple(item for item in self.tasks if is_selected(item.app)),
@@ -178,8 +182,9 @@ class Trash:
     def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
         """Return the tasks and live volumes of these apps and pods, for each agent.
 
-        `apps` has the JSON that Marathon reports for each app or pod. Normally all agents are asked. But if there are
-        only apps without volumes, it is enough to ask the hosts of their tasks.
+        `apps` has the JSON that Marathon reports for each app or pod. A volume can be on any agent, so normally all
+        agents are asked. But if `apps` has only apps without volumes, it is enough to ask the hosts on which their
+        tasks run.
         """
         needs_all_agents = any(has_volumes(app) or is_pod(app) for app in apps)
         task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
@@ -195,8 +200,8 @@ class Trash:
     def restore(self, entry: StoredVolume, volume: StoredVolume) -> None:
         """Put an entry's data into a volume.
 
-        The agent refuses if the volume is in use. It also refuses if `volume.empty` is true, but data have been written
-        to the volume since it was listed.
+        The agent refuses if the volume is in use. The agent also refuses if the volume was listed as `empty`, but has
+        received data since.
         """
         call = {"entry": entry.entry, "volume": volume.id, "replace": not volume.empty}
         self._request(entry.host, "POST", "/trash/restore", call)
@@ -244,9 +249,9 @@ class Trash:
         return [replace(agent, trash=()) for agent in holdings.values()]
 
     def _fetch_details(self, report: AgentReport, measure: bool) -> Holdings:
-        """Add the details of an agent's volumes, and its trash, to the basic `report` from its `/state`.
+        """Extend the basic `report` from an agent's `/state` with the details of the volumes, and with the trash.
 
-        If the agent has no trash, it cannot report these details. A failure is not raised, but returned in the field
+        An agent without a trash cannot report these details. A failure is not raised, but returned in the field
         `error`.
         """
         volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
@@ -260,7 +265,7 @@ class Trash:
 
         try:
             listing = self._request(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
-        # The agent is from a release that has no trash.
+        # An agent from an old release of mesosctl has no trash, and therefore lacks this route.
         except NotFoundOnAgent:
             return basic
         except MesosctlError as error:

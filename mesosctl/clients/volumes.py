@@ -1,8 +1,8 @@
 """Asks a cluster's Mesos agents directly for their persistent volumes and running tasks.
 
 The masters and Marathon know only what is stored in ZooKeeper. That information may be lost, or older than the data on
-the hosts. So this module asks every agent in the inventory, whether or not it is registered with the master. It uses
-only the route `/state`, which is the same in every release of mesosctl and in Apache Mesos.
+the hosts. So this module asks every agent in the inventory, even an agent that is not registered with the master. The
+requests use only the route `/state`, which is the same in every release of mesosctl and in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -142,8 +142,8 @@ def parse_agent_state(host: str, state: Json, work_dir: str) -> AgentReport:
 def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
     """Return the report for a stopped agent, which cannot be asked.
 
-    `facts` describes the files that were found over SSH in the agent's work directory. So the report lacks the volumes
-    on other disks, and the sizes and container paths of all volumes.
+    The report is built from `facts`, which describes the files that were found over SSH in the agent's work directory.
+    Those files do not reveal volumes on other disks, nor any volume's size or container path.
     """
     paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
     volumes = (
@@ -198,8 +198,9 @@ def _parse_volume(host: str, role: str, resource: Json, work_dir: str) -> Volume
     persistence_id = disk["persistence"]["id"]
     source = disk.get("source") or {}
 
-    # A volume on a MOUNT disk takes up the whole disk. A disk's root may be relative to `work_dir`. If it is absolute,
-    # PurePosixPath ignores `work_dir`.
+    # A volume on a MOUNT disk takes up the whole disk, so its directory is the disk's root. Other volumes are in a
+    # subdirectory. A disk's root may be relative to `work_dir`. If the root is absolute, PurePosixPath ignores
+    # `work_dir`.
     if mount := (source.get("mount") or {}).get("root"):
         path = PurePosixPath(work_dir, mount)
     else:

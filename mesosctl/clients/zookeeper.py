@@ -74,6 +74,7 @@ def open_session(
         hosts=",".join(["127.0.0.1"] * len(servers)),  # a placeholder for each server; see `dial`
         timeout=30,
         handler=handler,
+        # With credentials, new znodes can be read by everybody, but changed only by their creator.
         default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if logins else OPEN_ACL_UNSAFE,
         auth_data=[("digest", login) for login in logins],
         logger=log,
