@@ -1,18 +1,18 @@
 """Checks that the values of an inventory fit together, after each value has been found valid by itself.
 
-`check_cluster` runs all checks. A check raises nothing. It calls `reader.complain` with the path of the key at fault,
-such as `("mesos", "quorum")`, so that the message can show the key's line. The argument `involved` lists the other keys
-that the problem depends on. If one of those keys is already invalid, the reader drops the new report, so that one
-mistake causes one message.
+`check_cluster` runs all checks. A check raises nothing. It calls `reader.report_at_path` with the path of the key at
+fault, such as `("mesos", "quorum")`, so that the message can show the key's line. The argument `involved` lists the
+other keys that the problem depends on. If one of those keys is already invalid, the reader drops the new report, so
+that one mistake causes one message.
 
 The "bundled runtime" is mesosctl's own implementation of Mesos and Marathon. Other distributions, such as Apache Mesos
-and its fork Clusterd, lack some of its features. `cluster.can(...)` tells whether the cluster's distribution has a
-feature.
+and its fork Clusterd, lack some of the bundled runtime's features. `cluster.can(...)` tells whether the cluster's
+distribution has a feature.
 
 A host has up to three addresses:
 
     host.entry         the name or address by which the inventory lists the host
-    host.address       where the other hosts reach it
+    host.address       where the other hosts reach the host
     host.ssh.address   if set, where SSH connects instead of `host.entry`
 """
 
@@ -52,11 +52,11 @@ _VITAL_DIRECTORIES = (
 )
 """Directories that the host itself needs.
 
-mesosctl makes a service's user the owner of the service's directory. A new owner for one of these directories would
-break the host.
+mesosctl makes each service's user the owner of that service's directory. If a service used one of these directories,
+the change of owner would break the host.
 """
 _SHARED_DIRECTORIES = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
-"""Other directories of the operating system, which no service should have to itself."""
+"""Other directories of the operating system. Many programs share them, so no service should use one as its own."""
 _PER_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
@@ -184,7 +184,7 @@ def _check_ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _check_lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a current host whose address is listed in `lost_hosts`, which is for former hosts."""
+    """Report a current host whose address is listed in `lost_hosts`. That key is only for former hosts."""
     for host in cluster.hosts:
         if host.entry in cluster.lost_hosts:
             message = f"`{host.name}` has the address {host.entry}, which is listed in lost_hosts"
@@ -218,9 +218,9 @@ def _check_root_access(cluster: DeclaredCluster, reader: SettingsReader) -> None
 
 
 def _check_missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report roles that depend on a role which no host has.
+    """Report a role that is in use, but needs another role that no host has.
 
-    Agents and Marathon need a master. Marathon needs ZooKeeper, and so does a cluster with more than one master.
+    Agents and Marathon need a master. Marathon needs ZooKeeper. Several masters need ZooKeeper too.
     """
     zookeepers, masters, agents, marathons = (
         cluster.with_role(role) for role in (Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON)
@@ -295,7 +295,7 @@ def _check_zookeeper_client_address(cluster: DeclaredCluster, reader: SettingsRe
 
 
 def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a quorum that is too small for a majority or exceeds the number of masters.
+    """Report a quorum that is less than a majority of the masters, or greater than their number.
 
     Also warn of an even number of masters.
     """
@@ -337,10 +337,10 @@ def _check_zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReade
 
 
 def _collect_work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
-    """Return the work directories of the agents. Each is keyed by the path of the inventory key that sets it.
+    """Return the work directories of the agents, each keyed by the path of the inventory key that sets it.
 
     An agent's setting comes from `mesos.agent`, unless a section of `host_settings` overrides it for that host.
-    `host.origin(...)` returns the path of the key that applies to a host.
+    `host.origin(NAME)` returns the path of the key from which a host gets the setting NAME.
     """
     host_specific = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
     return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **host_specific}
@@ -437,10 +437,11 @@ def _check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report each directory of a service that is set to a directory of the operating system, such as /var.
 
-    /proc and /sys are always errors. One of the `_VITAL_DIRECTORIES` is an error if the service does not run as root,
-    because the service's user would become the directory's owner. The other cases work, and get only a warning.
+    /proc and /sys are always errors. Any other directory in `_VITAL_DIRECTORIES` is an error if the service does not
+    run as root, because the service's user would become the directory's owner. All other cases work, and get only a
+    warning.
     """
-    # An SSH user other than root needs access to /home.
+    # /home is vital too if mesosctl logs in as a user other than root, because that user needs access to /home.
     has_non_root_user = any(host.ssh.user != "root" for host in cluster.hosts)
     vital = (*_VITAL_DIRECTORIES, "/home") if has_non_root_user else _VITAL_DIRECTORIES
     work_dirs = [(path, directory, Role.AGENT) for path, directory in _collect_work_dirs(cluster).items()]
@@ -484,15 +485,17 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
 
 def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a `mesos.prefix` that does not suit Clusterd, and flags of Clusterd that are given to the bundled
-    runtime.
+    """Report two mistakes about Clusterd.
+
+    One is a `mesos.prefix` that does not suit Clusterd's packages. The other is a flag that only Clusterd has, in a
+    cluster with the bundled runtime.
     """
     distribution = cluster.distribution
     if isinstance(distribution, Clusterd) and cluster.mesos.prefix != distribution.PREFIX:
         message = f"Clusterd's packages install to {distribution.PREFIX}"
         reader.report_at_path(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
 
-    # Only the bundled runtime has KNOWN_FLAGS, which means that mesosctl knows all its flags.
+    # `KNOWN_FLAGS` means that mesosctl knows all flags of the distribution, which is only true of the bundled runtime.
     if not cluster.can(Capability.KNOWN_FLAGS):
         # Any other distribution, such as a tarball or a preinstalled Mesos, may in fact be Clusterd.
         return
@@ -507,9 +510,9 @@ def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report unknown flags, because the bundled Marathon would refuse to start.
+    """Report unknown flags, because the bundled Marathon would refuse to start with them.
 
-    Another Marathon is not checked, because it may have flags that mesosctl does not know.
+    The Marathon of another distribution is not checked, because it may have flags that mesosctl does not know.
     """
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
@@ -599,7 +602,7 @@ def _check_task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None
 
 
 def _check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Warn of options that are turned on although only the bundled runtime has them."""
+    """Warn of options that only the bundled runtime has, if they are turned on for another distribution."""
     involved = (("distribution",),)
     if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
         message = "`mesos.quick_detection` has no effect: only the bundled master has it"
@@ -612,8 +615,8 @@ def _check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsRea
 def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Warn if a flag makes Marathon log in to Mesos as one principal, but with the secret of another principal.
 
-    `mesosctl init` writes the flag `mesos_authentication_principal` into the inventory. The operator may later choose
-    another principal in `mesos.authentication.marathon`, and forget to change the flag.
+    A principal is a login name. `mesosctl init` writes the flag `mesos_authentication_principal` into the inventory.
+    The operator may later choose another principal in `mesos.authentication.marathon`, and forget to change the flag.
     """
     flag, authentication = "mesos_authentication_principal", cluster.mesos.authentication
     principal = cluster.marathon.flags.get(flag)
@@ -630,7 +633,8 @@ def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) 
 def _check_group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report `group_users` if `task_user` is missing or too long.
 
-    `group_users` gives each top-level group of apps a Unix account with the name TASK_USER-GROUP.
+    `group_users` gives each top-level group of apps a Unix account with the name TASK_USER-GROUP, and the length of
+    such names is limited.
     """
     if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
         expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
@@ -670,7 +674,8 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
     """Check `mesos.authentication` and the settings that refer to its principals.
 
     Each principal that is named must have a credential, and no secret may contain a quotation mark or a backslash. If
-    frameworks or operators must authenticate, there must be a credential for Marathon or for an operator.
+    frameworks must authenticate, Marathon needs a credential. If operators must authenticate, there must be a
+    credential for an operator.
     """
     authentication = cluster.mesos.authentication
     principals = authentication.credentials if authentication else {}
@@ -720,6 +725,6 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
 def _list_role_keys(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:
     """Return the paths of all hosts' `roles` keys, for the argument `involved`.
 
-    The path with ANY stands for the hosts that were invalid, and are therefore missing from `hosts`.
+    Invalid hosts are missing from `hosts`. The additional path with the wildcard ANY covers those hosts.
     """
     return (("hosts", ANY), *(("hosts", host.name, "roles") for host in hosts))

@@ -1,8 +1,8 @@
 """Edits the text of a YAML document, such as an inventory, and keeps its comments, order, quotes and line ends.
 
 An edit consists of *splices*. Each splice replaces a range of the text. The edit also states which values the document
-must have afterwards, and the new text is parsed and compared with those values. A YAML anchor or an unforeseen layout
-can therefore make an edit fail with `UnsafeEdit`, but can never make it change other values.
+must have afterwards. The new text is then parsed and compared with those values. So if a YAML anchor or an unforeseen
+layout would change other values, the edit fails with `UnsafeEdit`.
 
 In the parsed tree, a node's `mark` is the line and column where the node starts, both counted from 1. An "entry" is a
 key together with its value. "Flow" is YAML's style with brackets and braces, and `format_flow` writes any value in that
@@ -124,7 +124,7 @@ class Document:
 
     @property
     def end_line(self) -> int:
-        """The number of the line after the last one. Pass it to `with_key` to append a key to the document."""
+        """The line number just past the end of the document. Pass it to `with_key` to append a key."""
         return len(self._line_starts) + 1
 
     def without_key(self, path: KeyPath) -> Document:
@@ -143,8 +143,8 @@ class Document:
     ) -> Document:
         """Return the document with a copy of the entry at `path` under the new name `key`.
 
-        With `keep`, the copy is inserted after the original. Otherwise the copy replaces the original. `rewrite` can
-        change the text of the copy. `value` is the value that the rewritten copy must have.
+        With `keep`, the copy is inserted after the original. Otherwise the copy replaces the original. `rewrite` is a
+        function that may change the YAML text of the copy. `value` is the value that the copy must have in the end.
         """
         start, end = self._locate_entry(path)
         old_key = self._find_key_node(path)
@@ -163,9 +163,9 @@ class Document:
     def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
         """Return the document with the items of some lists replaced.
 
-        `changes` has a function for the path of each list, and that function is applied to every item. All lists are
-        edited in one call, because one list may be a YAML alias of another. Their shared text must be changed only
-        once.
+        `changes` maps the path of each list to a function, which is applied to every item of that list. All lists are
+        edited in one call, because one list may be a YAML alias of another list. The two lists then share their text,
+        and that text must be changed only once.
         """
         splices_by_node: dict[int, list[_Splice]] = {}
         expected = {}
@@ -243,13 +243,12 @@ class Document:
         if new_texts:
             return _Splice(start, end, ", ".join(new_texts))
 
-        # Remove the item together with the separator after it, which is a comma or the spaces before another item.
-        # Remove the item together with the separator after it. The pattern accepts a comma and the spaces up to the
-        # next item, or else a comma alone, or else only the spaces up to the next item.
+        # Remove the item together with the separator after it. The pattern has three alternatives: a comma and the
+        # spaces up to the next item, a comma alone, or only the spaces up to the next item.
         if separator := re.match(r"[ \t]*,[ \t]*(?=[^\s#])|[ \t]*,|[ \t]+(?=[^\s#\]])", after):
             return _Splice(start, end + separator.end(), "")
 
-        # No separator follows the item, so remove the one before it.
+        # No separator follows the item, so remove the separator before the item.
         before_without_separator = re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)
         return _Splice(line_start + len(before_without_separator), end, "")
 
@@ -293,8 +292,8 @@ class Document:
     def _apply_splices(self, splices: Sequence[_Splice], changes: Mapping[KeyPath, Any]) -> Document:
         """Apply the splices, and return the new document.
 
-        `changes` has the expected new value for each path, or `_REMOVED`. Raise UnsafeEdit if the new document differs
-        from the old one in any other way.
+        `changes` has the expected new value for each path, or `_REMOVED`. Raises UnsafeEdit if the edit has not had
+        exactly these effects.
         """
         text = self._text
         # Start at the end of the text, so that the offsets of the remaining splices stay valid.
@@ -319,14 +318,17 @@ class Document:
         return parent.entries[path[-1]][0]
 
     def _is_in_braces(self, path: KeyPath) -> bool:
-        """Return whether a key is in a mapping such as `{a: 1, b: 2}`. For a top-level key, the answer is always
-        False.
+        """Return whether a key is in a mapping such as `{a: 1, b: 2}`. A top-level key never counts as being in
+        braces.
         """
         parent = self.node(path[:-1])
         return len(path) > 1 and isinstance(parent, nodes.Mapping) and parent.is_flow
 
     def _locate_entry(self, path: KeyPath) -> tuple[int, int]:
-        """Return the start and the end of a key with its value. These are whole lines, unless the key is in braces."""
+        """Return the start and end offsets of a key with its value.
+
+        The range consists of whole lines, unless the key is in braces.
+        """
         if self._is_in_braces(path):
             key = self._find_key_node(path).mark
             return self._offset(key), self._offset(find_end_of_flow_entry(self._text, key))

@@ -1,13 +1,12 @@
-"""Edits an inventory file for commands, for example to remove a host, and keeps the file's comments and layout.
+"""Edits an inventory file, for example to remove a host, and keeps the file's comments and layout.
 
-The functions `with_…` and `without_…` return the new content, and `write` saves it. They raise RefusedError if the file
-cannot be edited safely, or would no longer describe a valid cluster. The error says what to edit by hand.
+The functions `with_…` and `without_…` return the new content, and `write` saves it. The functions raise RefusedError if
+the file cannot be edited safely, or would no longer describe a valid cluster. The error says what to edit by hand.
 
 An inventory gives its hosts in one of two forms, and the edits keep that form:
 
-- One list for each role, such as `masters: [10.0.0.11]`. Then `cluster.origins.has_role_lists` is true. A "list entry"
-has
-  the host's address, and may have a name, an SSH user and an SSH port.
+- One list for each role, such as `masters: [10.0.0.11]`. `cluster.origins.has_role_lists` is true for this form.
+  An entry of such a list has the host's address, and may have a name, an SSH user and an SSH port.
 - The mapping `hosts`, with the settings of each host under its name.
 
 In both forms, `host.entry` is the bare address by which the inventory lists the host.
@@ -89,11 +88,12 @@ def with_successor(
     user: str | None = None,
     port: int | None = None,
 ) -> bytes:
-    """Return the inventory with a host named `new`, at `address`, that has the roles and settings of the host `old`.
+    """Return the inventory with a new host at `address`, which has the roles and settings of an existing host.
 
-    `old` and `new` are host names. With `keep`, the new host is added after the old host. Otherwise the old host is
-    removed. The new host gets `zookeeper_id` only if the old host has that key. In an inventory with lists, `user` and
-    `port` replace the old host's SSH user and port.
+    `old` is the name of the existing host, and `new` the name of the new host. With `keep`, the new host is added after
+    the old host. Otherwise the old host is removed. The argument `zookeeper_id` is only used if the inventory gives the
+    old host an explicit ZooKeeper id. In an inventory with lists, `user` and `port` replace the old host's SSH user and
+    port.
     """
     data = read(path) if data is None else data
     cluster = _parse_cluster(path, data)
@@ -101,8 +101,8 @@ def with_successor(
 
     def make_list_entry(item: str) -> str:
         entry = host_entry.parse(item)
-        # If the old host has `ssh.address`, its port is forwarded by a gateway and leads only to that host. So the new
-        # host must not inherit the port.
+        # A host with `ssh.address` is reached through a gateway, at a forwarded port that leads only to that host. So
+        # the new host must not inherit such a port.
         inherited_port = None if host.ssh.address else entry.port
         # `derive_host_name` returns the default name for an address. A default name need not be written.
         name = None if new == derive_host_name(address) else new
@@ -130,11 +130,11 @@ def with_successor(
 
 
 def with_member(path: Path, data: bytes, member: Member, peer: Host | None = None) -> bytes:
-    """Return the inventory with a host put back that the operator has deleted from the file.
+    """Put a host back into the inventory after the operator has deleted it from the file, and return the new content.
 
     The cluster's servers keep a record of all hosts, and `member` is the deleted host's description in that record. The
-    record has no private SSH keys or passwords, and its SSH user may be a colleague's account. So the host gets the SSH
-    user and credentials of `peer`, which is another host in the inventory.
+    record has no private SSH keys or passwords, and the recorded SSH user may be a colleague's account. So the host
+    gets the SSH user and credentials of `peer`, which is another host in the inventory.
     """
     cluster, document, settings = _parse_cluster(path, data), Document(data), dict(member.settings)
     if peer and peer.ssh.user != member.user:
@@ -142,8 +142,9 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 
     with _refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
         if not cluster.origins.has_role_lists:
-            # A recorded setting `address` came from the host's section in `host_settings`, which is still in the file.
-            # That setting must not replace the address by which `hosts` lists the host.
+            # If the recorded settings include an `address`, that value came from the host's section in `host_settings`,
+            # and the section is still in the file. The entry in `hosts` must get `member.address` instead, so drop the
+            # setting.
             settings.pop("address", None)
             if ssh := _copy_ssh_login(document, peer, cluster) | settings.get("ssh", {}):
                 settings["ssh"] = ssh
@@ -156,8 +157,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         settings.pop("zookeeper_id", None)
         name = None if member.name == derive_host_name(member.address) else member.name
         list_entry = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
-        # A host with its own SSH address is one of several behind a gateway. List it by the gateway's address and port,
-        # with an explicit name.
+        # If the recorded SSH settings have an address, the host is one of several hosts behind a gateway. List the host
+        # by the gateway's address and port, with an explicit name.
         if "address" in ssh:
             name, list_entry = member.name, host_entry.parse(ssh["address"])
         item = host_entry.format_entry(list_entry._replace(name=name, user=ssh.get("user")))
@@ -184,8 +185,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequence[Member]) -> None:
     """Raise RefusedError if the inventory numbers its ZooKeeper servers only by the order of `hosts`.
 
-    Call this after a server was deleted from the file, because that may have renumbered the other servers. `members`
-    are the hosts as the cluster's servers have recorded them. The error suggests their recorded ids.
+    Call this after a ZooKeeper server was deleted from the file, because the deletion may have renumbered the other
+    servers. `members` are the hosts as the cluster has recorded them. The error suggests the recorded ids.
     """
     servers = cluster.with_role(Role.ZOOKEEPER)
     with _refusing_unsafe_edits(cluster.path, "put the deleted hosts back into it, and run this again"):
@@ -340,10 +341,10 @@ def _format_url(address: str) -> str:
 
 
 def _copy_ssh_login(document: Document, peer: Host | None, cluster: DeclaredCluster) -> dict[str, Any]:
-    """Return those `ssh` settings of `peer` that another host can reuse: the key file, the user and the passwords.
+    """Return the `ssh` settings of `peer` that another host can reuse: the key file, the user and the passwords.
 
-    The address, port and jump host are left out. Without a peer, return only the first host's settings for the key
-    file.
+    The address, port and jump host are left out. If `peer` is None, the inventory's first host is used instead, and
+    only its settings for the key file are returned.
     """
     ssh = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
     keys = (*_KEY_FILE_KEYS, *_ACCOUNT_KEYS) if peer else _KEY_FILE_KEYS
@@ -386,9 +387,9 @@ def _with_copy_of_settings(document: Document, section: KeyPath, new_key: str, *
 
 
 def _make_host_replacer(host: Host, replacement: ItemChange) -> ItemChange:
-    """Return a function for list items that applies `replacement` to this host's entry, and keeps other entries.
+    """Return an `ItemChange` that applies `replacement` to this host's list entry, and keeps all other entries.
 
-    One item may stand for a range of hosts. If the range contains this host, the range is split around the host.
+    One list item may stand for a range of hosts. If the range contains this host, the range is split around the host.
     """
 
     def change(entry: str) -> Sequence[str]:
@@ -407,7 +408,7 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
     """Write explicit names into the lists for the hosts that the edit would otherwise rename.
 
     A host without an explicit name is named after its address. If several hosts share an address and differ in their
-    SSH ports, the name includes the port. So adding or removing one host can change the name of another.
+    SSH ports, the name includes the port. So adding or removing one host can change the name of another host.
 
     `before` is the cluster before the edit. `leaving` is the name of the host that the edit removes, or "".
     """

@@ -1,15 +1,15 @@
-"""Chooses the edition of the defaults for a cluster whose inventory does not name one.
+"""Chooses the edition of the defaults for a cluster whose inventory does not name an edition.
 
-An edition is a numbered set of default settings. The inventory's key `defaults` selects it, so `cluster.defaults` is
-the edition's number. `cluster.origins.takes_edition_from_hosts` is true if the inventory leaves the choice to this
-module.
+An edition is a numbered set of default settings. The inventory's key `defaults` selects the edition, so
+`cluster.defaults` is the edition's number. `cluster.origins.takes_edition_from_hosts` is true if the inventory leaves
+the choice to this module.
 
-A new cluster gets the latest edition, and the number is then written into the inventory. An existing cluster keeps its
-edition, so that neither a newer mesosctl nor an older checkout of the inventory changes its behaviour. For this purpose
-the number is also part of the cluster's *record*, which the ZooKeeper and master hosts store. This machine caches a
-copy of the record.
+A new cluster gets the latest edition, and the number is then written into the inventory. An existing cluster must keep
+its edition, even with a newer mesosctl, or with an older checkout of the inventory that lacks the number. So the number
+is also stored in the cluster's *record*, a file on the ZooKeeper and master hosts. This machine caches a copy of the
+record.
 
-`facts` are what each host has reported about itself, by host name.
+`facts` has what each host has reported about itself, by host name.
 """
 
 from __future__ import annotations
@@ -27,17 +27,18 @@ from mesosctl.tasks.record import edition as recorded_edition
 
 
 def is_undecided(cluster: DeclaredCluster) -> bool:
-    """Return whether the edition cannot be known until the hosts have been asked whether the cluster is new.
+    """Return whether the edition is unknown until the hosts have been asked.
 
-    That is the case if the inventory names no edition, and this machine has no copy of the cluster's record.
+    That is the case if the inventory names no edition, and this machine has no copy of the cluster's record. Only the
+    hosts can then tell whether the cluster is new.
     """
     return cluster.origins.takes_edition_from_hosts and not ClusterState(cluster.state_dir).record.exists()
 
 
 def describe_assumption(cluster: DeclaredCluster) -> str:
-    """Return a warning that `bootstrap` may choose another edition than the one shown, or "" if it will not.
+    """Return a warning that `bootstrap` may not choose the edition that is assumed now, or "" if there is no doubt.
 
-    This is for commands that contact no host, and so cannot know whether the cluster is new.
+    The warning is for commands that contact no host, and so cannot know whether the cluster is new.
     """
     if not is_undecided(cluster) or cluster.defaults == LATEST:
         return ""
@@ -64,17 +65,16 @@ def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Write a new cluster's edition into its inventory, and return a message for the operator, or "".
 
-    This is called after a command has changed the cluster. `facts` are the hosts' facts from before that command.
-    Several processes may call this function at once. Raise MesosctlError if the cluster's state folder cannot be
-    written.
+    This function is called after a command has changed the cluster. `facts` are the hosts' facts from before that
+    command. Several processes may call this function at once. Raises MesosctlError if the cluster's state folder cannot
+    be written.
     """
     number = cluster.defaults or FIRST
 
     # Edit the inventory only when the cluster is first set up. Later on, an inventory without an edition may be an old
-    # checkout, and an edit would cause a conflict when the operator updates that checkout.
-    #
-    # The first run also writes the cluster's name into the inventory. If the name is still missing, the first run was
-    # killed too early, and this run takes its place. A host "is blank" if it has never been part of a cluster.
+    # checkout, and an edit would cause a conflict when the operator updates that checkout. This is the first run if no
+    # host has ever been part of a cluster. It also counts as the first run if the inventory has no cluster name yet.
+    # The first run writes that name, so a missing name means that the real first run was killed.
     is_first_run = cluster.origins.is_unnamed or all(map(recorded_edition.is_unused_host, facts.values()))
     lacks_edition = cluster.origins.takes_edition_from_hosts and number != FIRST
     if not (is_first_run and lacks_edition):

@@ -7,8 +7,10 @@ not applied, and the operator gets a note with the reason.
 
 An inventory with lists such as `masters` and `agents` need not name an edition. The cluster's edition is then stored on
 its hosts, and is not known yet while the file is read. So the defaults are applied in two steps. `with_first_edition`
-runs during reading, and `apply_edition` adds or removes the later editions afterwards. Some settings are derived from
-keys such as `secure` during reading, so only the first edition may set such a key.
+runs while the file is read. `apply_edition` runs when the edition is known, and adds or removes the later editions.
+
+This limits what later editions may contain. Reading the file derives further settings from some keys, such as the
+certificates from `secure`. The second step would come too late for such a key, so only the first edition may set it.
 
 `cluster.origins` records what became of the keys that have a default:
 
@@ -38,7 +40,8 @@ from mesosctl.tasks.sections.ingress import Ingress
 LONGEST_TASK_USER = 20
 """The maximum length of `hardening.task_user` if each Marathon group gets its own Unix account.
 
-Such an account's name may be `task_user` plus a hash of the group's name, and must fit into 32 characters.
+The name of such an account may consist of `task_user` and a hash of the group's name. Together they must fit into 32
+characters.
 """
 
 
@@ -46,8 +49,8 @@ Such an account's name may be `task_user` plus a hash of the group's name, and m
 class Requirement:
     """A condition that a cluster must meet to get a default.
 
-    `is_met` gets the cluster with the inventory's own settings, and with those defaults that come earlier in
-    `EDITIONS`.
+    `is_met` is called with the cluster. At that point, the cluster has the inventory's own settings, and the defaults
+    that come earlier in `EDITIONS`.
     """
 
     is_met: Callable[[DeclaredCluster], bool]
@@ -62,7 +65,7 @@ class Default:
     key: str
     """The path of the key in the inventory, with dots."""
     value: Any
-    """The value in the type that the model has for it. The value of a flag is a string."""
+    """The value, in the type of the cluster's corresponding field. The value of a flag is a string."""
     needs: tuple[Requirement, ...] = ()
     role: Role | None = None
     """The role that the default is for. A cluster without this role gets neither the default nor a note about it."""
@@ -169,8 +172,9 @@ The cluster keeps their settings in its mapping `own`, keyed by these classes.
 def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """Return the cluster with the first edition's defaults for the keys that its inventory does not set.
 
-    A cluster may have no edition at all, if its inventory has the mapping `hosts` and no key `defaults`. Its settings
-    then stay unchanged, and the keys that the first edition would set are only recorded in `origins.missing_defaults`.
+    A cluster has no edition at all if its inventory has the mapping `hosts` and no key `defaults`. The settings of such
+    a cluster stay unchanged. The keys that the first edition would set are only recorded, in
+    `origins.missing_defaults`.
     """
     keys_in_inventory = (
         default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path)
@@ -186,7 +190,8 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
 def apply_edition(cluster: AnyCluster, number: int) -> AnyCluster:
     """Return the cluster with the defaults of edition `number`. `with_first_edition` must have been applied before.
 
-    The defaults of all editions after the first are removed beforehand, so this can also go back to an earlier edition.
+    The function first removes the defaults of all editions after the first edition. So it can also take a cluster back
+    to an earlier edition.
     """
     later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
     later_keys = {default.key for default in later}
@@ -201,9 +206,9 @@ def apply_edition(cluster: AnyCluster, number: int) -> AnyCluster:
 
 
 def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyCluster:
-    """Return the cluster with these defaults, and with `origins` recording which were applied and which were left out.
+    """Return the cluster with these defaults. `origins` records which defaults were applied, and which were left out.
 
-    Keys that the inventory sets are skipped, and so are defaults for a role that no host has.
+    A default is skipped if the inventory sets its key, or if it is for a role that no host has.
     """
     applied, left_out = set(cluster.origins.edition), list(cluster.origins.left_out)
     for default in defaults:
@@ -234,8 +239,8 @@ def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCl
 def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
     """Return the cluster without the role ingress, if that role is optional and the distribution may not support it.
 
-    A role is optional if the inventory lists it in `optional_roles`. A host that has no other role keeps the role
-    ingress.
+    A role is optional if the inventory lists it in `optional_roles`. Every host needs a role, so a host that has no
+    other role keeps the role ingress.
     """
     ingress = {Role.INGRESS}
     if (
