@@ -1,7 +1,7 @@
 """Serves the agent's operator API, `POST /api/v1`.
 
 Each request carries a `Call` message. This module decodes and validates the call, dispatches it to the handler for its
-type, and writes the response. The status codes and error messages are those of Apache Mesos (src/slave/http.cpp,
+type, and writes the response. The status codes and error messages are the same as in Apache Mesos (src/slave/http.cpp,
 src/slave/validation.cpp).
 """
 
@@ -83,9 +83,9 @@ class AgentOperatorApi:
         if is_executor and call.type not in EXECUTOR_CALLS:
             raise Refusal(403, "403 Forbidden.")
         if call.type in EXECUTOR_CALLS and (is_executor or context.caller is None):
-            # The default executor makes these calls for every health check of a task, which would flood the audit log.
-            # If authentication is off, it makes them anonymously. So mark the calls as not being changes. The audit log
-            # then records them only if they are refused.
+            # The default executor makes these calls for every health check of a task, and does so anonymously if
+            # authentication is off. These calls would flood the audit log. With `changes=False`, the audit log treats a
+            # call as read-only, and records it only if it is refused.
             amend_audit_entry(request, changes=False)
 
         streaming_handler = STREAMING_HANDLERS.get(call.type) if call.type else None

@@ -5,8 +5,9 @@ container that lasts only as long as its client stays connected; `mesos task exe
 "switchboard" relays its input and output to the clients that attach to the container.
 
 The handlers check the caller's permissions, and leave the actual work to the package `agent/nested/`. A handler raises
-`Refusal` to answer with an HTTP error. If it returns a number, the answer has that HTTP status and no body. The tables
-at the end of the file map call types to handlers.
+`Refusal` to answer with an HTTP error. If a handler returns a number, the answer has that HTTP status and no body. The
+handlers for streams also get `exchange`, which holds the HTTP request. The tables at the end of the file map call types
+to handlers.
 """
 
 from __future__ import annotations
@@ -194,8 +195,8 @@ async def _handle_attach_output(context: AgentContext, call: Call, exchange: Str
 async def _handle_attach_input(context: AgentContext, call: Call, exchange: StreamingRequest) -> web.StreamResponse:
     """Copy the client's stream to a container's input, until the stream ends or the container exits.
 
-    The request's body is a stream of `Call` messages. The first, `call`, identifies the container, and the others carry
-    the input. Only one client may be attached to the input at a time.
+    The request's body is a stream of `Call` messages. The first message, `call`, identifies the container. The later
+    messages carry the input. Only one client may be attached to the input at a time.
     """
     attach = call.attach_container_input
     assert attach is not None
@@ -209,8 +210,8 @@ async def _handle_attach_input(context: AgentContext, call: Call, exchange: Stre
     if switchboard.has_input_client:
         raise Refusal(409, "Multiple input connections are not allowed")
     switchboard.has_input_client = True
-    # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for
-    # long.
+    # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for a
+    # long time.
     log_now(exchange.request)
 
     reading = asyncio.create_task(_read_input(switchboard, exchange))
@@ -251,7 +252,7 @@ def _authorize(
 ) -> None:
     """Raise Refusal (403) unless the access control lists allow the caller to perform `action` on a container.
 
-    For a standalone container, `standalone_action` is checked instead, if it is given.
+    For a standalone container, the action `standalone_action` is checked instead, unless that argument is None.
     """
     check_container_action(context.agent, context.permit, context.caller, container_id, action, standalone_action)
     # A caller who is not an administrator must also be allowed to run commands in the container's task.
@@ -287,8 +288,8 @@ async def _send_output(
     The response consists of RecordIO records, with heartbeats in between.
     """
     switchboard, _ = _find_attachable(context, container_id)
-    # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for
-    # long.
+    # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for a
+    # long time.
     log_now(exchange.request)
 
     media = exchange.media

@@ -1,8 +1,8 @@
 """Handles the read-only calls of the agent's operator API: GET_STATE, GET_TASKS, GET_CONTAINERS and so on.
 
 The handlers convert the agent's records of frameworks, executors and tasks into the response messages of Mesos. A
-response lists only what the caller is allowed to see. For that, the handlers read `context.visible`, a view of the
-agent that hides everything else. The table at the end of the file maps call types to handlers.
+response must list only what the caller is allowed to see. So the handlers read `context.visible`, a view of the agent
+that hides everything else. The table at the end of the file maps call types to handlers.
 """
 
 from __future__ import annotations
@@ -192,7 +192,7 @@ def _iter_live_executors(agent: Agent) -> Iterator[ExecutorRecord]:
 
 
 def _iter_terminated_executors(agent: Agent) -> Iterator[ExecutorRecord]:
-    """Yield the executors whose container is gone, including those of completed frameworks."""
+    """Yield the executors whose container is gone, including the executors of completed frameworks."""
     yield from (executor for _, executor in agent.registry.executors() if executor.state is ExecutorState.TERMINATED)
     for framework in (*agent.registry.frameworks.values(), *agent.registry.completed_frameworks.values()):
         yield from framework.completed
@@ -207,7 +207,7 @@ def _build_task(task: TaskRecord, executor: ExecutorRecord) -> Task:
         state=task.state,
         resources=task.info.resources,
         statuses=task.statuses,
-        # `told` is the status that the message reports as the last one sent to the framework.
+        # `told` is the last status that was sent to the framework. The agent reports the task's newest status here.
         told=task.statuses[-1] if task.statuses else None,
     )
 

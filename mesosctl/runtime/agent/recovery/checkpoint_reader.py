@@ -1,14 +1,15 @@
 """Reads the checkpoints that the agent wrote before it restarted, and rebuilds its task registry from them.
 
 The checkpoints are files in `work_dir/meta`; `agent/checkpoint.py` describes their layout. "The previous agent" is the
-process that wrote them, and it may have been killed at any moment. But before it carried out an action, it appended the
-action to a journal file. The checkpoints are brought up to date from that journal before they are read.
+process that wrote the files. It may have been killed at any moment, so the files may be out of date. But the agent
+always appends a change to a journal file before it acts on the change. The checkpoints are therefore brought up to date
+from that journal before they are read.
 
 A "run" is one container of an executor. Each run is found in one of three states:
 
     without a pid    the agent had decided to launch the run; its process may or may not exist
     with a pid       the run was started, and may have exited since
-    completed        an empty file (`SENTINEL`) marks the run as over; it is read only to list its completed tasks
+    completed        an empty file (`SENTINEL`) marks the run as over; the run is read only to list its completed tasks
 
 A task's state is derived from its status updates. Updates that were never acknowledged are sent again, so a framework
 may get an update twice, but never misses an update.
@@ -87,8 +88,9 @@ class RecoveredRun:
     completed: bool
     tasks: list[RecoveredTask]
     changed: float
-    """When the run's checkpoint last changed, in seconds since the epoch. For a completed run, this is when it
-    ended.
+    """When the run's checkpoint last changed, in seconds since the epoch.
+
+    For a completed run, this is the time when the run ended.
     """
     address: ExecutorAddress | None = None
     """The address of an executor that uses the libmesos driver. None if the executor uses the HTTP API."""
@@ -125,9 +127,10 @@ def read_checkpoints(
 ) -> RecoveredState:
     """Read the checkpoints in a work directory. Also record this start of the agent, and the host's boot id.
 
-    With `strict`, an unreadable checkpoint raises RecoveryError; otherwise it is skipped with a warning. `completed` is
-    the maximum number of completed runs to read for each framework, because there may be thousands. The newest are
-    read, and None means all.
+    With `strict`, an unreadable checkpoint raises RecoveryError. Otherwise the checkpoint is skipped with a warning.
+
+    A framework may have thousands of completed runs. So only the newest are read, and `completed` is their maximum
+    number for each framework. None means no limit.
 
     Raises UnknownFormatError, before anything is changed, if the checkpoints have an unknown format. Also raises
     OSError.
@@ -135,8 +138,8 @@ def read_checkpoints(
     meta = Path(work_dir, META)
     reader = _CheckpointReader(meta, strict, completed)
 
-    # The file that counts starts also holds the version of the format. That file is read first, so that the checkpoints
-    # of a newer release of the agent are refused without being touched.
+    # The file that counts starts also holds the version of the format. Read that file first, so that checkpoints from a
+    # newer release of the agent are refused before anything has modified them.
     starts = reader.read_start_count()
 
     boot_id = boot_id or _BOOT_ID.read_text().strip()
@@ -231,7 +234,8 @@ def _add_task(executor: ExecutorRecord, recovered: RecoveredTask) -> None:
     elif last.uuid in recovered.acknowledged or executor.state is ExecutorState.TERMINATED:
         executor.completed.append(task)
     else:
-        # The framework may not know yet that the task has ended, so it is kept until that update is acknowledged.
+        # The framework may not know yet that the task has ended. So the task stays in `terminated` until the framework
+        # has acknowledged the terminal update.
         executor.terminated[task.id] = task
 
 
@@ -253,9 +257,9 @@ class _CheckpointReader:
         self.errors = 0
 
     def report_unreadable(self, problem: str) -> None:
-        """Raise RecoveryError for an unreadable checkpoint or, if not strict, log and count it.
+        """Handle an unreadable checkpoint: raise RecoveryError with `strict`, and otherwise log and count the problem.
 
-        Skipping a checkpoint can lose running tasks, so the operator must explicitly allow it.
+        Skipping a checkpoint can lose running tasks, so the operator must explicitly allow skipping.
         """
         if self._strict:
             raise RecoveryError(
@@ -309,7 +313,7 @@ class _CheckpointReader:
             yield from self._read_run(run_folder, completed=True)
 
     def _read_run(self, folder: Path, *, completed: bool) -> Iterator[RecoveredRun]:
-        """Read one run. Yields nothing if it cannot be read."""
+        """Yield the run in `folder`, or nothing if the run cannot be read."""
         try:
             # The folder is executors/EXECUTOR_ID/runs/CONTAINER_ID.
             executor_folder = folder.parents[1]

@@ -35,15 +35,14 @@ def keep_detected_resources(
 
     `previous` and `current` describe the agent before and after its restart. A resource is auto-detected if
     `resources_flag`, the value of `--resources`, does not list it. The previous amounts are kept because running tasks
-    may be using them. The exception is the policy `additive`, under which a resource that has grown gets its new
-    amount.
+    may be using them. Under the policy `additive`, however, a resource that has grown gets its new amount.
     """
     previous_resources, current_resources = (
         Resources.from_messages(previous.resources),
         Resources.from_messages(current.resources),
     )
     configured_names = Resources.parse(resources_flag or "").names()
-    # Begin with the configured resources, and add each detected one below.
+    # Begin with the configured resources. The loop adds the auto-detected resources.
     result = current_resources.filter(lambda kind: kind.name in configured_names)
 
     for name in current_resources.names():
@@ -157,8 +156,9 @@ def _describe_decrease(name: str, before: Amount, now: Amount) -> str:
 
 
 def _describe_attribute_change(before: Attribute, now: Attribute | None) -> str | None:
-    """Return a message if an attribute was removed or changed, or else None. Ranges that have only grown are
-    allowed.
+    """Return a message if an attribute was removed or changed, or else None.
+
+    An attribute with ranges may grow. That does not count as a change.
     """
     if now is None:
         return f"Couldn't find attribute {_to_json(before)}"

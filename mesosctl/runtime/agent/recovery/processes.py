@@ -1,9 +1,11 @@
-"""Finds the processes that the agent left running when it restarted, and kills those that belong to no executor.
+"""Finds the processes that the agent left running when it restarted, and kills the processes that have no executor.
 
 A process is matched to its executor by its sandbox directory, which is normally in the environment variable
-MESOS_DIRECTORY. That does not work for executors that were forked by the fork server, a helper that starts executors
-quickly. /proc shows only the environment with which a program was executed, which in their case is the fork server's.
-So their working directory is used instead.
+MESOS_DIRECTORY.
+
+That does not work for executors that were forked by the fork server, a helper that starts executors quickly. /proc
+shows only the environment with which a program was executed. A forked executor has never executed a program, so /proc
+shows the fork server's environment. The sandbox of such an executor is taken from its working directory instead.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
 def kill_orphans(work_dir: str, recovered_sandboxes: Iterable[str]) -> None:
     """Kill all processes in the sandboxes of this work directory, except in `recovered_sandboxes`.
 
-    Those are the sandbox directories of the executors that the agent has taken over after its restart.
+    `recovered_sandboxes` are the sandboxes of the executors that the agent has taken over after its restart.
     """
     sandboxes_prefix = f"{Path(work_dir, 'slaves')}/"
     kept = set(recovered_sandboxes)

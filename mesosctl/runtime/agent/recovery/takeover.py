@@ -50,9 +50,9 @@ _ADVICE = (
 def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     """Read the previous agent's checkpoints, check them against the flags, and return the state to recover.
 
-    The argument `info` describes this agent as its flags configure it. The result's field `info` is the description
-    with which to register, including the previous agent's id. That field is None if the agent must register with a new
-    id.
+    The argument `info` describes this agent as its flags configure it. The result has a field `info` too. That field is
+    the description with which the agent must register, and includes the previous agent's id. The field is None if the
+    agent must register with a new id.
 
     Raises RecoveryError if the agent must not start, ValueError for invalid flags, and OSError.
     """
@@ -69,7 +69,8 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework
     )
     if flags.recover != RECONNECT and recovered.info:
-        # This start only shuts the tasks down. Use the previous description, so that changed flags cannot prevent that.
+        # This agent was started only to shut the tasks down. Use the previous description, so that changed flags cannot
+        # make the agent refuse to start.
         info = recovered.info
     elif flags.reconfiguration_policy == ANY:
         _require_volume_disks(info, recovered)
@@ -116,8 +117,9 @@ def _require_volume_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
 
 def _require_unchanged_port(info: AgentInfo, recovered: RecoveredState) -> None:
-    """Raise RecoveryError if the agent's port has changed while executors, which know only the old port, are
-    running.
+    """Raise RecoveryError if the agent's port has changed while executors are running.
+
+    The executors know only the old port, so they could not reconnect.
     """
     if recovered.info is None or recovered.rebooted or recovered.info.port == info.port:
         return
