@@ -1,22 +1,25 @@
-"""Connects the control machine, where mesosctl runs, to the cluster: by SSH to hosts, and by HTTP to their services.
+"""Connects the machine that runs mesosctl to the cluster: by SSH to hosts, and by HTTP to their services.
 
 A caller writes `connection = transport.connect(host)`, and then `connection.run(program, …)`. Both a "program" and a
-"script" are sh code. A program is sent on the shell's standard input. A script is part of the command line, so that its
-standard input is free for data. These modules do the work, in this order:
+"script" are sh code, but they reach the host differently. A program is sent on the shell's standard input. A script is
+part of the command line, so that its standard input is free for data.
+
+These modules make an SSH connection, in this order:
 
 1. `endpoint` completes the inventory's SSH settings from the OpenSSH client configuration (`ssh_config`).
 2. `sockets` opens a TCP connection, or starts a ProxyCommand.
-3. `algorithms` negotiates the ciphers, and `host_keys` checks the server's key against the stored keys, which
-   `host_key_scan` collects.
-4. `login` tries private keys, the SSH agent and passwords. `prompted_login` and `prompts` ask for missing ones.
+3. `algorithms` negotiates the ciphers, and `host_keys` checks the server's key against the stored keys.
+   (`host_key_scan` has collected the stored keys earlier.)
+4. `login` tries private keys, the SSH agent and passwords. `prompted_login` and `prompts` ask the user for missing
+   passwords and passphrases.
 5. `session` runs one command on the connection. `sudo` makes that command run as root, and `shell` uses one such
    command to run several programs.
 
-`ssh` puts these steps together, and `ssh_errors` explains their failures. `http` is separate from them. `route`
-decides whether an HTTP connection is direct, or goes through an SSH `tunnel` on a host.
+`ssh` puts these steps together, and `ssh_errors` explains their failures. `http` is the HTTP client. `route` decides
+whether an HTTP connection is direct, or goes through an SSH `tunnel` on a host.
 
 `mesosctl.engine` uses only the protocols `Transport` and `Connection` below. This module imports neither Fabric nor
-Paramiko, so that commands which need no connection start quickly.
+Paramiko, so that commands start quickly if they need no connection.
 """
 
 from __future__ import annotations
@@ -67,8 +70,9 @@ class Connection(Protocol):
         arrives, without the newline. Raises TransportError if the program takes more than `timeout` seconds, the
         connection is lost, sudo fails, or the transport is interrupted.
 
-        A program opts in to a shared login session by ending with `; exit`. Sharing is much cheaper than logging in for
-        each program. Such a program must not read its standard input, and its standard error may be incomplete.
+        If the program's text ends with `; exit`, the program runs in a login session that it shares with other such
+        programs. That is much cheaper than logging in for each program. Such a program must not read its standard
+        input, and its standard error may be incomplete.
         """
 
     def log_out(self) -> None:
@@ -81,13 +85,15 @@ class Connection(Protocol):
         """
 
     def download(self, script: str) -> Generator[bytes, None, Completed]:
-        """Run a sh script as root, and yield its standard output in chunks, without buffering it. There is no time
-        limit.
+        """Run a sh script as root, and yield its standard output in chunks.
+
+        The output is not buffered, and there is no time limit.
         """
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
-        """Run a sh script as root, and send `chunks` to its standard input until it stops reading. There is no time
-        limit.
+        """Run a sh script as root, and send `chunks` to its standard input until the script stops reading.
+
+        There is no time limit.
         """
 
     def pipe(self, script: str) -> Dialogue:

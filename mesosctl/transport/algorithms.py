@@ -1,8 +1,8 @@
 """Adjusts how Paramiko negotiates algorithms with an SSH server.
 
-The adjustments let mesosctl connect to hardened servers, and ask for host certificates. They also improve the error
-when client and server share no cipher, for example. The error then lists what each side offers, so that the user can be
-told what to add to sshd_config.
+The adjustments let mesosctl connect to hardened servers, and ask for host certificates. They also improve the error for
+a failed negotiation, such as when client and server share no cipher. The error then lists what each side offers, so
+that the user can be told what to add to sshd_config.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class Mismatch:
     server: tuple[str, ...]
     client: tuple[str, ...]
     advised: str
-    """The algorithm to recommend for the server. Of the client's algorithms, it weakens a hardened server the least."""
+    """The client's algorithm that the user should add to the server. It is chosen to weaken a hardened server least."""
 
 
 class NoCommonAlgorithm(IncompatiblePeer):
@@ -49,7 +49,7 @@ class NegotiatingTransport(Transport):
     """
 
     _kex_info = Transport._kex_info | {CURVE25519_KEX: Transport._kex_info[OLDER_CURVE25519_KEX]}  # type: ignore[attr-defined]
-    # Paramiko's order of preference, with the standard name inserted before the older one.
+    # Paramiko's order of preference, with the standard name inserted before the older name.
     _preferred_kex = tuple(
         name
         for known in Transport._preferred_kex  # type: ignore[attr-defined]
@@ -60,10 +60,12 @@ class NegotiatingTransport(Transport):
 
     @property
     def preferred_keys(self) -> tuple[str, ...]:
-        """The host key algorithms in order of preference. Certificates come first or last, as `certificates_first`
-        says.
+        """The host key algorithms in order of preference.
+
+        Certificates come first if `certificates_first` is true, and otherwise last.
         """
         names = super().preferred_keys
+        # The sort key is False for the preferred kind of algorithm, and False sorts before True.
         return tuple(sorted(names, key=lambda name: name.endswith(CERTIFICATE_SUFFIX) != self.certificates_first))
 
     def _parse_kex_init(self, message: Message) -> None:

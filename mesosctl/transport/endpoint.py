@@ -34,9 +34,12 @@ class SshEndpoint:
     """An SSH server, and how to log in to it."""
 
     host: str
-    """The name of the cluster's host at the end of the route, even if this server is a bastion. Errors mention it."""
+    """The name of the cluster host that is the final destination, for error messages.
+
+    If this server is a bastion, this is the host behind the bastion.
+    """
     name: str
-    """The name of this server: the host's name, or a bastion as the inventory spells it."""
+    """The name of this server. For a bastion, it is the text from the inventory, such as `user@gateway:2201`."""
     address: str
     port: int
     user: str
@@ -55,7 +58,7 @@ class SshEndpoint:
     certificates: tuple[Path, ...] = ()
     """The user's SSH certificates. Each is used with whichever key it matches."""
     agent: Path | None = None
-    """The SSH agent's socket. None means the one in SSH_AUTH_SOCK."""
+    """The SSH agent's socket. None means the socket in SSH_AUTH_SOCK."""
     host_key_alias: str | None = None
     """The server's name in the user's known_hosts files and in its certificate, if that is not `address`."""
     known_hosts: tuple[Path, ...] = ()
@@ -89,7 +92,7 @@ class Endpoints:
     def _resolve_bastion_chain(
         self, host: Host, jump: str | None, visited: frozenset[str] = frozenset()
     ) -> SshEndpoint | None:
-        """Resolve a comma-separated list of bastions, and return the last one, or None if the list is empty.
+        """Resolve a comma-separated list of bastions, and return the last bastion, or None if the list is empty.
 
         Each bastion's `jump` is the bastion before it in the list. `visited` has the addresses of the bastions that are
         already on the route to the host, so that no bastion is used twice.
@@ -107,7 +110,7 @@ class Endpoints:
         """Return the endpoint of the bastion `name`, written as `[user@]host[:port]`, on the way to `host`.
 
         A bastion that is itself in the inventory uses its own settings. Any other bastion uses the user and key of
-        `host`, but never its password. `previous` is the bastion before this one on the route, if any.
+        `host`, but never the password of `host`. `previous` is the preceding bastion on the route, if any.
         """
         user, _, location = name.removeprefix("ssh://").rpartition("@")
         address, port = _split_port(location)
@@ -115,8 +118,9 @@ class Endpoints:
         hosts_by_location = _index_hosts_by_location(self._cluster)
         inventory_host = hosts_by_location.get(address) or hosts_by_location.get((address, port or 22))
         if inventory_host:
-            # The bastion's `ssh.address` may include a port, as in `gateway:2201`. If `name` merely repeats the
-            # bastion's ordinary `ssh.port`, ignore that port, so that it does not override 2201.
+            # The bastion's `ssh.address` may include a forwarded port, as in `gateway:2201`, while its `ssh.port` is
+            # 22. If `name` is `bastion:22`, it merely repeats `ssh.port`. Ignore that port, so that it does not
+            # override 2201.
             if inventory_host.ssh.address and port == inventory_host.ssh.port:
                 port = None
             address, base_ssh = get_ssh_destination(inventory_host)
@@ -192,9 +196,9 @@ class Endpoints:
             return Settings(hostname=address)
 
         port = None if ssh.port == default.port else ssh.port
-        # If the inventory sets no user, let the configuration choose the user. If the configuration sets no user
-        # either, our default user applies. Any `Match user` blocks (`depends_on_user`) must then be evaluated again
-        # with that user.
+        # If the inventory sets no user, let ssh_config choose the user. If ssh_config sets no user either, mesosctl's
+        # default user applies. If ssh_config has `Match user` blocks (`depends_on_user`), it must then be evaluated
+        # again with that default user.
         if ssh.user == default.user:
             configured = configuration.find_settings(address, port=port, host=host_name)
             if configured.user or not configuration.depends_on_user:
@@ -216,7 +220,7 @@ class Endpoints:
 
 def get_ssh_destination(host: Host) -> tuple[str, Ssh]:
     """Return the name or address that a user would pass to `ssh` for this host, and the host's SSH settings."""
-    # `host.entry` is the name or address by which the inventory lists the host.
+    # `host.entry` is the name or address that the inventory lists for the host.
     address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
 
@@ -235,8 +239,9 @@ def _index_hosts_by_name(cluster: DeclaredCluster) -> dict[str, Host]:
 
 @once_per_cluster
 def _index_hosts_by_location(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
-    """Return the hosts by name, and also by (address, SSH port). If several hosts have the same location, the first
-    wins.
+    """Return the hosts by name, and also by (address, SSH port).
+
+    If several hosts have the same address and port, the first host wins.
     """
     hosts_by_location: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:

@@ -34,7 +34,7 @@ class State(StrEnum):
     UNKNOWN = "unknown"
     """No key is stored for the server."""
     CHANGED = "changed"
-    """The server presents a key that differs from the stored one, or a revoked key."""
+    """The server presents a revoked key, or a key that differs from the stored key."""
     UNREACHABLE = "unreachable"
     """The server presented no key. `HostKeyScan.problem` says why."""
 
@@ -44,7 +44,7 @@ class HostKeyScan:
     """The result of a scan for one server: its stored host keys, and the key that it presented."""
 
     host: str
-    """The name of the host, or a bastion as the inventory spells it."""
+    """The name of the server: a host's name, or a bastion as the inventory spells it."""
     address: str
     port: int
     names: tuple[tuple[str, int], ...]
@@ -64,7 +64,7 @@ class HostKeyScan:
 def scan(cluster: DeclaredCluster, hosts: Sequence[Host], *, parallel: int = 32) -> list[HostKeyScan]:
     """Ask the hosts and their bastions for their keys, `parallel` hosts at a time.
 
-    Returns the findings for the bastions first, and then those for the hosts in the given order.
+    The bastions' findings come first in the result. The hosts' findings follow, in the order of `hosts`.
     """
     scanner = _Scanner(cluster)
     with ThreadPoolExecutor(parallel) as pool:
@@ -165,8 +165,9 @@ def _make_finding(
 
 
 def select_verifiable_hosts(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
-    """Return the hosts whose identity can be verified, because a key or a CA is stored for them. No host is
-    contacted.
+    """Return the hosts whose identity can be verified, because a key or a CA is stored for them.
+
+    No host is contacted.
     """
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     verifiable_hosts = []
@@ -226,8 +227,8 @@ def _is_already_stored(known: KnownHosts, finding: HostKeyScan) -> bool:
 def _remove_names_from_line(line: str, removed_names: Container[str]) -> str:
     """Return a known_hosts line without the `removed_names`, or "" if no name is left.
 
-    A hashed name (`|1|…`) cannot be compared as text. It is always removed, because the caller only passes lines that
-    match the server.
+    A hashed name (`|1|…`) cannot be compared as text, and is always removed. That is safe, because the caller passes
+    only lines that belong to the server whose key is being replaced.
     """
     names, _, key = line.partition(" ")
     remaining_names = [

@@ -1,8 +1,8 @@
-"""Looks up the stored SSH host keys of hosts and bastions, and checks the key that a server presents against them.
+"""Looks up the stored SSH host keys of hosts and bastions, and verifies the key that a server presents.
 
 Keys come from three sources, and only the first source with a key for the server is used. First come the cluster's own
 keys, which are pinned in the inventory or stored by `mesosctl hosts trust`. Then come the user's known_hosts files, and
-then the system's.
+then the system's known_hosts file.
 
 A key that any source marks as `@revoked` is refused. A server without a stored key may instead present a certificate
 that a `@cert-authority` has signed.
@@ -62,7 +62,7 @@ def parse_key(text: str, source: str) -> HostKey | None:
     except ValueError:
         return None
 
-    # The blob begins with the key's type, preceded by its length in four bytes. That type must match the text's.
+    # The blob begins with a four-byte length and the key's type. That type must match the first field of `text`.
     length = int.from_bytes(blob[:4], "big")
     if blob[4 : 4 + length] != fields[0].encode():
         return None
@@ -128,8 +128,8 @@ class TrustedKeys:
             for known_hosts in readable_files
             for key in _parse_entries(known_hosts, known_hosts.authorities(preferred_name, preferred_port))
         ]
-        # The line that revokes a CA's key may have the server's name without its port, so the lookup above can miss
-        # that line. Therefore consider every revoked key in the files.
+        # A `@revoked` line for a CA's key may list the server's name without its port. The lookup by name and port
+        # above would miss that line. So add every revoked key in the files, whichever server it is listed for.
         if authorities:
             for known_hosts in readable_files:
                 revoked += [key for text in known_hosts.revoked if (key := parse_key(text, str(known_hosts.path)))]
@@ -159,10 +159,10 @@ def _parse_entries(known_hosts: KnownHosts, entries: Sequence[HostKeyEntry]) -> 
 
 
 def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
-    """Check that the key a server presents is a stored one, or is certified by a trusted CA.
+    """Check that the key that a server presents is among the stored keys, or is certified by a trusted CA.
 
-    Raises TransportError otherwise. Its cause is `host-key-changed` if the key is revoked or another key is stored, and
-    `host-key-unknown` if no key is stored.
+    Raises TransportError otherwise. The error's cause is `host-key-changed` if the key is revoked or another key is
+    stored, and `host-key-unknown` if no key is stored.
     """
     where = f"{endpoint.address} port {endpoint.port}"
     revoked = next((candidate for candidate in stored.revoked if candidate.blob == key.blob), None)

@@ -1,7 +1,8 @@
 """The HTTP client that mesosctl uses for a cluster's own programs, such as Marathon and the Mesos master.
 
-An `HttpServer` is a handle for one such remote server, and keeps one connection to it open. It is built on
-`http.client`. The caller may supply a function that opens the socket, for example to tunnel through SSH.
+Despite its name, the class `HttpServer` is the client. It stands for one remote server, and keeps one connection to
+that server open. It is built on `http.client`. The caller may supply a function that opens the socket, for example to
+tunnel through SSH.
 
 Proxy environment variables are ignored, because a cluster's hosts are not reached through a proxy. Certificates and
 their host names are always verified.
@@ -88,12 +89,12 @@ class HttpServer:
         """Validate the URL and set up TLS. No connection is opened yet.
 
         - `ca_file` is a PEM file with the only CAs to trust. Without that file, the PEM text `authorities` is used. If
-          that is empty too, the system's CAs are used.
+          `authorities` is empty too, the system's CAs are used.
         - `dial` opens the socket. By default it connects directly.
         - `advice` replaces the default advice in errors. It maps a TransportError's `cause` to the text for its `fix`.
         - `renew` is called once if the server's certificate is not trusted, as happens after the cluster's CA has been
-          replaced. It may return a client for the same server with newer CAs and credentials. This client then uses
-          those.
+          replaced. `renew` may return a second client for the same server, with newer CAs and credentials. This client
+          then takes over the second client's CAs and credentials.
 
         Raises UsageError for an invalid URL, and MesosctlError if the CAs cannot be read.
         """
@@ -348,9 +349,10 @@ def _read_certificate_expiries(connection: ssl.SSLSocket, *, has_own_authorities
     certificate: dict[str, Any] = connection.getpeercert() or {}
     since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
     if not has_own_authorities:
-        # The kind of an `Expiry` decides when the warning begins. For HOST, it begins 90 days (`WARNING_PERIOD`) before
-        # the expiry. A proxy's ACME certificate may be valid for no longer than that, and would cause a warning from
-        # its first day. So a short-lived certificate gets the kind INGRESS, whose warning begins later.
+        # The kind of an `Expiry` decides how early the warning begins. For the kind HOST, it begins 90 days
+        # (`WARNING_PERIOD`) before the expiry. But the server may be a proxy with an ACME certificate that is valid for
+        # only 90 days, which would cause a warning from the first day. So a short-lived certificate gets the kind
+        # INGRESS, whose warning begins later.
         is_short_lived = until - since <= WARNING_PERIOD.total_seconds()
         yield Expiry(INGRESS if is_short_lived else HOST, until)
         return

@@ -1,7 +1,7 @@
 """Builds shell commands that test whether a ZooKeeper server really serves clients, by opening and closing a session.
 
-It is not enough that a server calls itself leader or follower in its reply to the command `srvr`. After a change of
-members, servers with the bug ZOOKEEPER-3829 do so, but commit nothing.
+A server's reply to the command `srvr` does not prove that. After a change of members, servers with the bug
+ZOOKEEPER-3829 call themselves leader or follower, but commit nothing.
 
 The commands run on the server's host, with bash and without a ZooKeeper client. They send the raw bytes of a
 ConnectRequest and a closeSession (see zookeeper.jute). If the server uses TLS, the bytes are sent through openssl.
@@ -17,8 +17,8 @@ from mesosctl.templates.filters import sh
 MAX_NODES_WHEN_EMPTY = 5
 """The most znodes that an ensemble has before any client has written to it.
 
-No session is opened on such an ensemble. A session leaves transactions in the log, and mesosctl's checks against data
-loss would mistake them for real data.
+Callers must open no session on such an ensemble. A session leaves transactions in the log, and mesosctl's checks
+against data loss would mistake those transactions for real data.
 """
 _TEST_TIMEOUT_SECONDS = 15
 _SESSION_TIMEOUT_MS = 10_000
@@ -36,6 +36,9 @@ def _build_send_command(body: bytes) -> str:
 _CONNECT = _build_send_command(struct.pack(">iqiqi16s?", 0, 0, _SESSION_TIMEOUT_MS, 0, 16, b"", False))
 # The header of a request: its id (xid) and its opcode.
 _CLOSE = _build_send_command(struct.pack(">ii", 1, _CLOSE_SESSION))
+# Bash commands that open and close a session. They first connect to the server, so that descriptor 3 reads from it and
+# descriptor 4 writes to it. With TLS, both descriptors lead to openssl, which runs as a coprocess and needs brackets
+# around an IPv6 address. Without TLS, bash opens the socket itself.
 _OPEN_AND_CLOSE_SESSION = (
     'if [ -n "$tls" ] && command -v openssl >/dev/null',
     "then case $address in *:*) address=[$address] ;; esac",
@@ -49,7 +52,6 @@ _OPEN_AND_CLOSE_SESSION = (
     f"{_CLOSE} && cat <&3 >/dev/null",
     "exit 0",
 )
-"""Bash commands that connect to the server (reading on descriptor 3, writing on 4), and open and close a session."""
 
 
 def build_session_test(locate_server: str) -> str:
@@ -66,5 +68,6 @@ def build_in_use_test(variable: str) -> str:
 
     It reads the number of znodes from the reply to `srvr` in the shell variable named `variable`.
     """
+    # The first expansion drops everything up to "Node count: ". The second keeps only the digits that follow.
     count = f"_nodes=${{{variable}##*Node count: }}"
     return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {MAX_NODES_WHEN_EMPTY} ] 2>/dev/null; }}'

@@ -3,7 +3,7 @@
 The switch goes through the phases of `TlsPhase`, with a rolling restart for each:
 
 - OFF: the servers do not use TLS.
-- ACCEPTED: they accept both plain and TLS connections from each other, but still open plain ones.
+- ACCEPTED: they accept both plain and TLS connections from each other, but still open plain connections.
 - USED: they accept both, and open TLS connections.
 - REQUIRED: they accept only TLS connections from each other.
 
@@ -12,8 +12,8 @@ downtime" in ZooKeeper's Administrator's Guide). The *goal* is REQUIRED if the i
 OFF. The current phase is read from the servers' zoo.cfg, which is part of the `facts` that the hosts report. So any
 operator can continue an interrupted switch.
 
-The client port accepts plain connections in every phase, because libmesos finds the leading master in ZooKeeper and
-cannot use TLS for that.
+The client port accepts plain connections in every phase. Apache's libmesos looks up the leading master in ZooKeeper,
+and cannot use TLS for that.
 """
 
 from __future__ import annotations
@@ -73,9 +73,9 @@ def build_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the keystore with a server's key and certificate, and the truststore with the trusted CAs."""
     if get_phase(cluster) is TlsPhase.OFF:
         return []
-    # The vault holds the keys and certificates of the cluster's hosts. It has nothing for a server that is about to
-    # leave the ensemble, or if TLS is about to be turned off. The server then keeps its current files for the time
-    # being.
+    # The vault holds the keys and certificates of the cluster's hosts. It has no certificate for this host if the
+    # server is about to leave the ensemble, or if TLS is about to be turned off. The server then keeps its current
+    # files for now.
     if not cluster.vault or host.name not in cluster.vault.hosts:
         return []
 
@@ -137,15 +137,13 @@ def find_too_old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 
 def get_phase(cluster: Cluster) -> TlsPhase:
-    """Return the phase that the servers are to be configured for. This is the goal, unless `with_phase` has set
-    another.
-    """
+    """Return the phase to configure on the servers. This is the goal, unless `with_phase` has set another phase."""
     phase = cluster.zookeeper.tls_phase
     return _get_goal_phase(cluster) if phase is None else phase
 
 
 def with_phase(cluster: Cluster, phase: TlsPhase) -> Cluster:
-    """Return a copy of the cluster for which `get_phase` returns `phase`."""
+    """Return a copy of the cluster with `phase` as the result of `get_phase`."""
     if phase is get_phase(cluster):
         return cluster
     return replace(cluster, zookeeper=replace(cluster.zookeeper, tls_phase=phase))
@@ -170,14 +168,15 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     if not relevant_servers:
         return cluster
 
-    # After an interrupted switch the servers differ by one phase, and either of the two phases works with all servers.
+    # After an interrupted switch, the servers may differ by one phase. Either of the two phases works with all servers,
+    # so take the median.
     return with_phase(cluster, TlsPhase(median_low(map(read_configured_phase, relevant_servers))))
 
 
 def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
-    """Return the phases that lead from the current phase to the goal. Each needs a restart of all servers.
+    """Return the phases that lead from the current phase to the goal. Each phase needs a restart of all servers.
 
-    `cluster` must be set to the servers' current phase, as `keep_current_phase` does.
+    `cluster` must be set to the servers' current phase. `keep_current_phase` returns such a cluster.
     """
     current, goal = get_phase(cluster), _get_goal_phase(cluster)
     if current is goal:
