@@ -1,8 +1,9 @@
 """Translates the messages of libmesos' scheduler driver into calls of the Mesos master's HTTP scheduler API.
 
-The driver is part of Apache Mesos' C++ library. It sends protobuf messages, each identified by a name, and
-`receiver.py` passes them to `read_driver_message`. Newer drivers send mostly `Call` messages. Older drivers have a
-separate message type for each request, and `older.py` translates most of these types.
+libmesos is Apache Mesos' C++ library, and the driver is its client for schedulers. The driver sends protobuf messages,
+each identified by a name. `receiver.py` passes them to `read_driver_message`. Newer drivers send mostly `Call`
+messages. Older drivers have a separate message type for each request, and `older.py` translates most of these types.
+What a driver calls registering, the HTTP API calls subscribing.
 """
 
 from __future__ import annotations

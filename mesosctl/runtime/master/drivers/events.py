@@ -1,7 +1,8 @@
 """Translates the Mesos master's scheduler events into the messages that libmesos' scheduler driver understands.
 
-The master produces the events of the HTTP scheduler API. Schedulers that use Apache Mesos' C++ library speak an older
-protocol, in which an address is called a `pid`. `stream.py` sends them the messages that are built here.
+The master produces the events of the HTTP scheduler API. But the driver, which is the client in Apache Mesos' C++
+library, speaks an older protocol. In that protocol, an address is called a `pid`. `stream.py` sends the translated
+messages to the driver.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ def translate_event(event: Event, framework_id: FrameworkID, master_pid: str) ->
     `master_pid` is this master's own address, to which the driver will send its replies.
     """
     if event.offers:
-        # A driver sends its messages for executors to the address that came with the offer, normally the agent's. This
-        # master forwards such messages itself, so the offers carry the master's address.
+        # Each offer comes with an address, to which the driver sends its messages for executors. Apache Mesos gives the
+        # agent's address. This master forwards such messages itself, so it gives its own address.
         pids = (master_pid,) * len(event.offers.offers)
         return messages.ResourceOffersMessage(offers=event.offers.offers, pids=pids)
 

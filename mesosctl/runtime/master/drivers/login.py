@@ -2,13 +2,13 @@
 
 Drivers log in with CRAM-MD5 (RFC 2195), which never sends the secret itself:
 
-1. The driver asks to authenticate. The master opens a connection back to the driver (a `Link`), and lists its
-   mechanisms.
+1. The driver asks to authenticate. The master opens a connection back to the driver (a `Link`), and lists the
+   authentication mechanisms that it supports.
 2. The driver chooses CRAM-MD5, and the master sends a random challenge.
 3. The driver answers with its principal (user name) and an HMAC of the challenge, keyed with its secret.
 
-The master then remembers the principal for the scheduler's address (`Pid`). `receiver.py` looks up the principal for
-each later message.
+The master then remembers the principal under the scheduler's address, a `Pid` of the form `name@ip:port`.
+`receiver.py` looks up the principal for each later message from that address.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ MECHANISM = "CRAM-MD5"
 LOGIN_SECONDS = 15.0
 """The time that a driver has to complete its login."""
 MAX_SESSIONS = 1000
-"""The most logins that may be in progress at once."""
+"""The maximum number of logins that may be in progress at once."""
 MAX_REMEMBERED = 10_000
-"""The most drivers whose principal is remembered. Beyond that, the oldest login is forgotten."""
+"""The maximum number of drivers whose principal is remembered. Beyond that, the oldest login is forgotten."""
 _AUTHENTICATION_PREFIX = messages.INTERNAL + "Authenticat"
 """The common beginning of the names of all authentication messages: `Authenticate…` and `Authentication…`."""
 
@@ -68,7 +68,7 @@ class DriverLogins:
         self._sessions: dict[str, _Session] = {}
         """The logins in progress, by session id. The driver addresses its later messages to that id."""
         self._principals: dict[Pid, tuple[str, str]] = {}
-        """The schedulers that have logged in. Each has its principal and the IP address from which it logged in."""
+        """For each scheduler that has logged in: its principal, and the IP address from which it logged in."""
         self._sessions_started = 0
 
     @staticmethod
@@ -82,8 +82,8 @@ class DriverLogins:
         Return None if the sender has not logged in, or if the principal has since lost the right to register a
         framework.
 
-        Anyone can put a driver's address into a message as the sender. So the message must also come from the same IP
-        address as the driver's login.
+        The sender is only a field of the message, which anyone can forge. So the message must also come from the same
+        IP address (`peer`) as the login.
         """
         principal, login_peer = self._principals.get(message.sender, (None, ""))
         return (

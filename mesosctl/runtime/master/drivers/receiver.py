@@ -1,15 +1,15 @@
 """Handles the messages that the Mesos master gets from schedulers that use libmesos' driver.
 
-The driver is the client in Apache Mesos' C++ library. This module checks each of its messages, and passes it to the
+The driver is the client in Apache Mesos' C++ library. This module checks each message of a driver, and passes it to the
 master's core (the state machine) as a call of the HTTP scheduler API. A rejected call raises `Refusal`.
 
 The driver's protocol uses two one-way connections. The driver opens the first, and sends its messages on it. The master
 opens the second, the *link*, to the driver's address (`Pid`). A `DriverStream` sends the events of one subscription
 over a link.
 
-A driver can be disconnected without noticing. This happens if only the link breaks, or if the master restarts and the
-driver does not watch it through ZooKeeper. The master may then answer the driver's next call with an error message. Any
-error message stops a driver, and the scheduler can then start a new driver.
+A driver can be disconnected without noticing. This happens if only the link breaks. It also happens if the master
+restarts, and the driver does not use ZooKeeper to follow the master. The master may then answer the driver's next call
+with an error message. Any error message stops a driver, and the scheduler can then start a new driver.
 """
 
 from __future__ import annotations
@@ -60,9 +60,12 @@ _SENT_MESSAGE_TYPES: tuple[type[WireMessage], ...] = (
 )
 """The types of message that the master sends to drivers. Their protobuf codecs are prepared in advance."""
 _MAX_ERROR_REPORTS = 100
-"""The most connections that are being opened at one time only to report an error. Further errors are only logged."""
+"""How many errors may be on their way to drivers at once. Each needs its own connection.
+
+Further errors are only logged.
+"""
 _HTTP_ONLY = frozenset({Call.Type.ACKNOWLEDGE_OPERATION_STATUS, Call.Type.RECONCILE_OPERATIONS})
-"""The calls that are refused because a driver could not read their answers."""
+"""The calls that only the HTTP API supports, because a driver could not read their answers."""
 
 
 class Drivers:
@@ -95,7 +98,7 @@ class Drivers:
         self._error_reports: set[asyncio.Task[None]] = set()
 
     async def receive(self, message: Incoming) -> bool:
-        """Handle a message from a driver, and return whether its sender is authenticated or does not need to be."""
+        """Handle a message from a driver. Return True if the sender is authenticated, or no login is required."""
         await self._handle(message)
         return not self._requires_login or self._logins.find_principal(message) is not None
 
@@ -131,7 +134,7 @@ class Drivers:
             log.warning("Ignoring %s from %s: %s", message.name, message.sender, text)
 
     async def _subscribe(self, message: Incoming, call: Call, *, force: bool) -> None:
-        """Handle a driver's registration: check its credentials and the limits, and then connect to it.
+        """Handle a driver's registration: check the credentials and the limits, and then connect to the driver.
 
         A driver that fails the checks gets an error message.
         """
@@ -191,8 +194,8 @@ class Drivers:
             self._close_with_error(link, info.name, "Framework failed over")
             return
 
-        # The driver is subscribing again while its old link is still open. Rescind the old offers, and mute the old
-        # stream.
+        # The driver is subscribing again while its old link is still open. `retire` rescinds the old offers, and makes
+        # the old stream send nothing more.
         if existing and (current_stream := self._find_open_stream(sender)):
             current_stream.retire(existing.offers)
         is_reregistration = is_same_scheduler and not force
@@ -255,7 +258,8 @@ class Drivers:
 
         - The framework is `recovered`: the master knows it only from the reports of agents. Subscribe the framework on
           the driver's behalf, and return False.
-        - The framework was removed, or was lost in the restart. Send the driver an error, and return True.
+        - The framework was removed, or the restarted master knows nothing of it. Send the driver an error, and return
+          True.
         - Otherwise do nothing, and return False.
         """
         state = self._master.state
@@ -274,8 +278,8 @@ class Drivers:
             return True
 
         is_unknown = framework is None and removed is None
-        # `state.recovered` has the agents that have not reconnected since the restart. While there are any, the
-        # framework is not lost for certain, because such an agent may still report it.
+        # `state.recovered` has the agents that have not reconnected since the restart. Any of these agents may still
+        # report the framework, so the framework counts as lost only once there are no such agents.
         if is_unknown and self._is_only_master and not state.recovered:
             self._report_error(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
             return True

@@ -1,8 +1,8 @@
 """Answers the calls of the Mesos master's operator API that drain, deactivate or reactivate an agent, or mark it gone.
 
 `api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each function
-checks the caller's permission, and commits the change that `master/draining.py` prepares. The function returns an
-awaitable, which gives the HTTP status once the change is durable.
+checks the caller's permission, and has `master/draining.py` prepare the change. `context.commit` stores and applies
+that change. It returns an awaitable whose result is the HTTP status, which is ready once the change is durable.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from mesosctl.runtime.protocol.master import Call
 
 
 def drain(context: MasterContext, call: Call) -> Awaitable[int]:
-    """Stop offering an agent's resources, and kill its tasks.
+    """Stop offering an agent's resources, and kill the agent's tasks.
 
     If the call has a `max_grace_period`, no task gets longer than that to exit.
     """

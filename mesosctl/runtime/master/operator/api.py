@@ -1,6 +1,8 @@
-"""Serves `POST /api/v1`, the Mesos master's operator API: reads a call, runs its function, and writes the answer.
+"""Serves `POST /api/v1`, the Mesos master's operator API.
 
-Status codes and error messages are the same as in Apache Mesos (src/master/http.cpp, src/master/validation.cpp).
+Each request contains one call. This module decodes the call, runs the function for the call's type, and writes the
+answer. Status codes and error messages are the same as in Apache Mesos (src/master/http.cpp,
+src/master/validation.cpp).
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ class MasterContext:
     permit: Permit = ANYTHING
     """What the caller may do."""
     changes: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """The lock that `commit` holds while it makes a change. The contexts of all requests share it."""
+    """The lock that `commit` holds while it makes a change. The contexts of all requests share this one lock."""
 
     @property
     def visible(self) -> State:
@@ -48,7 +48,7 @@ class MasterContext:
         return replace(self, permit=permit)
 
     async def commit(self, prepare_change: Callable[[], RegistryChange]) -> int:
-        """Commit the change that `prepare_change` returns. Return HTTP status 200 once it is durable and in effect.
+        """Store and apply the change that `prepare_change` returns, and then return the HTTP status 200.
 
         Changes are made one at a time, so that `prepare_change` sees the result of all earlier changes. A change is
         completed even if its client disconnects.
@@ -73,5 +73,6 @@ Answer = Response | int
 Function = Callable[[MasterContext, Call], Answer | Awaitable[Answer]]
 """A function that answers a call, or raises Refusal, which becomes an HTTP error.
 
-If the call's type has a field for its arguments, `api.py` has checked that this field is set.
+Most types of call have their arguments in a field of the same name, such as `drain_agent` for DRAIN_AGENT. `api.py` has
+already checked that this field is set.
 """

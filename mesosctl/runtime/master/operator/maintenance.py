@@ -1,10 +1,12 @@
 """Answers the calls of the Mesos master's operator API that read or change the maintenance schedule.
 
 `api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each of these
-functions uses a helper that takes plain arguments, so that the older endpoints (`older.py`) can use the helper too. The
-helpers check the caller's permission, and leave the work to `master/maintenance.py`.
+functions unpacks the call and passes it to a helper. Endpoints that predate the operator API, such as `/machine/down`,
+use the same helpers (see `older.py`). The helpers check the caller's permission, and leave the work to
+`master/maintenance.py`.
 
-A function that makes a change returns an awaitable, which gives the HTTP status once the change is durable.
+A function that makes a change returns an awaitable. Its result is the HTTP status, which is ready once the change is
+durable.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ def get_status(context: MasterContext, call: Call) -> Response:
 
 
 def visible_status(context: MasterContext) -> ClusterStatus:
-    """Return the machines that are draining or down. The status is empty if the caller may not see them."""
+    """Return the machines that are scheduled for maintenance or down, or an empty status if the caller may not know."""
     allowed = context.permit.allows("get_maintenance_statuses")
     return context.master.maintenance.build_status() if allowed else ClusterStatus()
 

@@ -95,8 +95,8 @@ def build_framework_message(framework: Framework, state: State) -> Response.GetF
 def _build_operator_offer(framework: Framework, offer_and_agent: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
     """Return the message for an offer as operators see it.
 
-    A framework's own message depends on its capabilities. Operators always get refined reservations and the offer's
-    role.
+    The message that the framework itself gets depends on the framework's capabilities. Operators always get the refined
+    format of reservations, and the offer's role.
     """
     offer, agent = offer_and_agent
     return msgspec.structs.replace(
@@ -107,7 +107,7 @@ def _build_operator_offer(framework: Framework, offer_and_agent: tuple[MasterOff
 
 
 def build_short_framework_message(framework: Framework) -> Response.GetFrameworks.Framework:
-    """Return the short message for a framework that is used in events. It leaves out offers and resources."""
+    """Return the short form of a framework's message, without offers and resources. Events use this form."""
     return Response.GetFrameworks.Framework(
         framework_info=framework.info,
         active=framework.active,

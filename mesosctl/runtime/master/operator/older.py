@@ -2,9 +2,10 @@
 
 Some endpoints take a JSON body. Others take a URL-encoded form whose values are JSON. Each handler parses its request,
 and then uses the same function as the corresponding call of `POST /api/v1`. A handler that makes a change returns only
-an HTTP status, and the response has no body. It raises Refusal for an HTTP error.
+an HTTP status, and the response has no body. For an HTTP error, a handler raises Refusal.
 
-The routes of `/set-aside` are listed here too. They show and delete stored records that the master cannot read.
+The routes of `/set-aside` are listed here too. They show and delete damaged records in the master's storage, which the
+master has skipped because it cannot read them.
 """
 
 from __future__ import annotations
@@ -103,8 +104,8 @@ async def _read_json(
 ) -> T:
     """Parse a request's JSON body, pass the value to `convert`, and return the result.
 
-    Raises Refusal (400) with `parse_error_format` if the body is not JSON, and with `convert_error_format` if `convert`
-    fails. In both formats, `{}` stands for the body.
+    Raises Refusal (400) if either step fails. The message is `parse_error_format` if the body is not JSON, and
+    `convert_error_format` if `convert` fails. In both format strings, `{}` stands for the body.
     """
 
     def read(body: bytes) -> T:

@@ -1,10 +1,12 @@
 """Answers the calls of the Mesos master's operator API that read or change the quota and the weights of roles.
 
 `api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Most of these
-functions use a helper that takes plain arguments, so that the older endpoints (`older.py`) can use the helper too. This
-module checks the caller's permission, and leaves the work to `master/quota.py` and `master/weights.py`.
+functions unpack the call and pass it to a helper. Endpoints that predate the operator API, such as `/quota`, use the
+same helpers (see `older.py`). This module checks the caller's permission, and leaves the work to `master/quota.py` and
+`master/weights.py`.
 
-A function that makes a change returns an awaitable, which gives the HTTP status once the change is durable.
+A function that makes a change returns an awaitable. Its result is the HTTP status, which is ready once the change is
+durable.
 """
 
 from __future__ import annotations
@@ -54,7 +56,7 @@ def remove_quota(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def remove_role_quota(context: MasterContext, role: str, path: str | None = None) -> Awaitable[int]:
-    """Remove the quota of a role. The older endpoint passes its `path`, which appears in error messages."""
+    """Remove the quota of a role. For `DELETE /quota/ROLE`, `path` is the URL's path, which error messages quote."""
     context.permit.require("update_quotas", [role])
     return context.commit(partial(context.master.quotas.remove, role, path))
 

@@ -1,8 +1,8 @@
-"""Answers the calls of the Mesos master's operator API that read its state, such as GET_STATE, and also TEARDOWN.
+"""Answers the read-only calls of the Mesos master's operator API, such as GET_STATE, and also the call TEARDOWN.
 
 `api.py` looks up the function for a call in `FUNCTIONS`. Responses are built from `context.visible`, the part of the
-state that the caller may see. Long lists are made with `make_lazy_list`, which builds their entries only when the
-response is encoded.
+master's state that the caller may see. Long lists are made with `make_lazy_list`, which builds the entries only when
+the response is encoded.
 """
 
 from __future__ import annotations
@@ -144,7 +144,7 @@ def describe_tasks(state: State) -> Response.GetTasks:
 
 
 def _sum_by_name(resources: Resources) -> tuple[Resource, ...]:
-    """Return one plain scalar resource for each name, with the total amount."""
+    """Return one plain scalar resource for each resource name, such as `cpus`, with the total amount."""
     amounts = sorted(resources.quantities().to_floats().items())
     return tuple(Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount)) for name, amount in amounts)
 

@@ -1,8 +1,8 @@
 """Answers the calls of the Mesos master's operator API that change reservations and persistent volumes on an agent.
 
-`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each function turns
-its call into the offer operation that a framework would use for the same purpose. It passes the operation to
-`perform_operation`.
+`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. A framework makes
+the same changes by sending offer operations, such as RESERVE. So each function here turns its call into such an
+operation, and passes the operation to `perform_operation`.
 """
 
 from __future__ import annotations
@@ -67,8 +67,9 @@ def shrink_volume(context: MasterContext, call: Call) -> int:
 def perform_operation(context: MasterContext, agent_id: AgentID, operation: Offer.Operation) -> int:
     """Perform an operation on an agent, and return the HTTP status.
 
-    Raises Refusal if the caller lacks a permission, if new reservations or volumes name a principal other than the
-    caller's, or if the operation is not possible.
+    Raises Refusal if the caller lacks a permission, or if the operation is not possible. New reservations and volumes
+    record the principal (user name) of their creator. The operation is also refused if that is not the caller's
+    principal.
     """
     for action, value in list_required_permissions(operation):
         context.permit.require(action, [value])

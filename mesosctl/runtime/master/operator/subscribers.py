@@ -1,7 +1,8 @@
 """Serves the SUBSCRIBE call of the Mesos master's operator API: a client gets the whole state, and then every change.
 
-The master's core reports changes of tasks, agents and frameworks to `Subscribers.on_change`. Each subscriber gets only
-the events that its `Permit` allows it to see, as JSON or protobuf, on an HTTP response that stays open.
+The master reports changes of tasks, agents and frameworks to `Subscribers.on_change`. The events are sent as JSON or
+protobuf, on an HTTP response that stays open. Each subscriber gets only the events that its permissions (`Permit`)
+allow.
 """
 
 from __future__ import annotations
@@ -100,8 +101,8 @@ class Subscribers:
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
 
         await prepare_codec(Event, media)
-        # `run_in_turn` waits until no other large response is being worked on. `encode_message_in_parts` encodes in
-        # pieces.
+        # `run_in_turn` calls `begin` as soon as no other large response is being built. The stream later calls
+        # `encode_first_event`, which encodes the event piece by piece.
         encode_first_event = partial(encode_message_in_parts, await run_in_turn(begin), media)
         try:
             return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, encode_first_event)
