@@ -27,7 +27,7 @@ class StartCluster(Operation[Plan, Outcome]):
     action = "start-cluster"
 
     def plan(self, context: ClusterReader) -> Plan:
-        """Plan the steps that start the services, on all hosts but those with outdated secrets."""
+        """Plan the steps that start the services. Hosts with outdated secrets are skipped."""
         # These hosts still have certificates from before the CA was replaced, for example because a VM was reverted to
         # a snapshot. Their services would never become ready.
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
@@ -55,6 +55,7 @@ class StartCluster(Operation[Plan, Outcome]):
                 continue
 
             facts = context.facts[host.name]
+            # Collect the files and services that the host should have, to find the services that are not installed.
             declared = [
                 item for step in plan.steps for item in outline_resources(step.stage, context.cluster, host, facts)
             ]

@@ -59,14 +59,15 @@ def build_step(kept: Sequence[KeptVolume]) -> Step:
 def _build_rename(kept: KeptVolume) -> Command:
     """Return the command that renames a volume.
 
-    A reset undoes commands by running their `revert`, if their `check` succeeds. So the rename is in `revert`, and
-    `apply` is never run.
+    A reset undoes each command: it runs the `revert` script if the `check` script succeeds. So the rename is in
+    `revert`, and `apply` is never run.
     """
     source, target = shlex.quote(kept.volume.path), shlex.quote(kept.path)
     parent = shlex.quote(str(PurePosixPath(kept.path).parent))
-    # Only root may enter the folder, because the volume's uid may later belong to another account. A framework other
-    # than Marathon may reuse a volume id, so an earlier removal may have kept a volume under the same name.
-    # `--backup=numbered` keeps that older volume under a numbered name.
+    # Create the parent folder, rename the volume into it, and flush the folder to disk. Only root may enter the folder,
+    # because the volume's uid may later belong to another account. An earlier removal may have kept a volume under the
+    # same name, because a framework other than Marathon may reuse a volume id. `--backup=numbered` keeps that older
+    # volume under a numbered name.
     rename = f"(umask 077 && mkdir -p {parent}) && mv -T --backup=numbered {source} {target} && sync {parent}"
     return Command(
         name=f"volume {kept.volume.id}, kept as {kept.path}", check=f"[ -d {source} ]", apply="false", revert=rename

@@ -42,7 +42,7 @@ This is twice the time after which a silent SSH connection counts as lost.
 BOOT_RULES = "/etc/tmpfiles.d"
 """The folder for a tmpfiles rule, which makes systemd delete a leftover copy at the next boot."""
 NO_ROOM, SILENCE = 91, 92
-"""Exit statuses of the script."""
+"""The script's exit statuses for a disk that is filling up, and for orders that have stopped."""
 REASONS = {NO_ROOM: "the disk is filling up", SILENCE: f"mesosctl was silent for {SILENCE_SECONDS:g} s"}
 WAIT, COPY, SEND = b"w", b"c", b"s"
 """The orders: keep waiting, make the copy, and send the copy."""
@@ -149,13 +149,14 @@ def build_script(volume: StoredVolume, headroom: float) -> str:
         # The folder in which a clone is made. A volume's path is `PLACE/roles/ROLE/ID`.
         "place": "" if is_whole_disk(volume) else PurePosixPath(volume.path).parents[2],
         "prefix": COPY_PREFIX,
-        # The name of the tar file. On a whole disk, agents and exports ignore names of this form.
+        # The name of the tar file. If the volume is a whole disk, the file lies inside the volume. Agents and exports
+        # ignore names of this form, which the glob in `trash` matches.
         "file": f".trash-{secrets.token_hex(4)}",
         "trash": ON_WHOLE_DISK,
         "boot_rules": BOOT_RULES,
-        # These two are thousandths of the disk that must stay free. The copy is made only if `ample_part` will still be
-        # free afterwards. If other writers then leave less than `least_part`, the copy is deleted, well before the
-        # agent would empty its trash.
+        # `ample_part` and `least_part` say how much of the disk must stay free, in thousandths. The copy is made only
+        # if `ample_part` will still be free afterwards. If other writers then leave less than `least_part`, the copy is
+        # deleted, well before the agent would empty its trash.
         "ample_part": round(1000 * (headroom + FILLING_MARGIN)),
         "least_part": round(1000 * (headroom + FILLING_MARGIN / 2)),
         "tick_seconds": TICK_SECONDS,
@@ -163,6 +164,8 @@ def build_script(volume: StoredVolume, headroom: float) -> str:
         "no_room": NO_ROOM,
         "silence": SILENCE,
     }
+    # Define the shell function `pack DIRECTORY`, which writes the directory to standard output as a tar stream. The
+    # script uses that function.
     pack = "pack() {\n" + PACK.format(path='"$1"') + "}\n"
     text = pack + render_script(
         "operations/storage/local_copy.bash", {name: str(value) for name, value in variables.items()}

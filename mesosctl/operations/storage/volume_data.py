@@ -7,7 +7,8 @@ old data for a while in its *trash*. With Apache Mesos, the scripts of `volume_s
 Both directions are a security risk. When reading, root opens files that a task controls. When filling, root unpacks an
 archive that anybody may have made. GNU tar guards against both risks. It opens each name relative to its directory
 without following links, and refuses names with `..`. Links that lead outside the archive are created only after
-everything else. In addition, this module always unpacks into a new directory that only root can reach.
+everything else. In addition, this module always unpacks into a new directory that only root can reach. Untrusted data
+is then *disarmed*: its device files are deleted, and its set-ID bits are cleared.
 """
 
 from __future__ import annotations
@@ -40,26 +41,31 @@ AWAIT_SECONDS = 120
 FILES_CHANGED = 1
 """The exit status of GNU tar if files changed while it read them."""
 NO_TAR, NO_ROOM = 90, 91
-"""Exit statuses of the scripts."""
+"""The scripts' exit statuses for a host without GNU tar, and for a disk without enough free space."""
 DISARMED = "disarmed:"
 """The prefix of the line where the script `DISARM` prints its count."""
 # Options of tar, for extended attributes and ACLs, and for file capabilities.
 ATTRIBUTES = "--xattrs --xattrs-include='user.*' --xattrs-include='system.posix_acl_*'"
 CAPABILITIES = "--xattrs-include=security.capability"
 
-# The pieces of the shell scripts. `PACK` and `UNPACK` have placeholders for `str.format`.
+# The pieces of the shell scripts. PRELUDE begins every script. It sets a predictable environment, and exits unless the
+# host's tar is GNU tar.
 PRELUDE = f"""\
 export PATH={PATH} LC_ALL=C
 unset TAR_OPTIONS POSIXLY_CORRECT
 tar --version 2>/dev/null | grep -q GNU || exit {NO_TAR}
 """
-# PACK excludes the agent's trash, which lies inside a volume that is a whole disk.
+# PACK writes the directory `{path}` to standard output as a tar stream. The placeholder is filled in later with
+# `str.format`. PACK excludes the agent's trash, which lies inside the volume if the volume is a whole disk.
 PACK = f"""\
 cd {{path}} || exit 2
 exec tar --create --file=- --format=posix --pax-option=delete=atime,delete=ctime --blocking-factor=128 \\
   --numeric-owner --sparse --one-file-system {ATTRIBUTES} {CAPABILITIES} \\
   --anchored --exclude='./{ON_WHOLE_DISK}' .
 """
+# UNPACK extracts standard input into the directory `{path}`. It first checks that only root can enter the parent
+# directory, and that `{size}` bytes are free. `{capabilities}` is CAPABILITIES or empty. The final `cat` reads whatever
+# follows the archive, so that the sender can finish writing.
 UNPACK = f"""\
 cd -P {{path}} || exit 2
 [ -n "$(find .. -maxdepth 0 -user root ! -perm /077)" ] || {{{{ echo 'other accounts can reach it' >&2; exit 2; }}}}
@@ -68,12 +74,13 @@ tar --extract --file=- --blocking-factor=128 --numeric-owner --same-owner --same
   {ATTRIBUTES} {{capabilities}} || exit 2
 cat >/dev/null
 """
+# DISARM deletes device files and clears set-ID bits below the current directory. `find` prints an `x` for each such
+# file, so the length of its output is the number of files. That number is printed to standard error.
 DISARM = f"""\
 changed=$(find . \\( -type b -o -type c \\) -printf x -delete \\
   -o -type f -perm /6000 -printf x -exec chmod ug-s {{}} +) || exit 2
 echo "{DISARMED}${{#changed}}" >&2
 """
-"""Shell code that deletes device files and clears set-ID bits in untrusted data, and prints how many it found."""
 FLUSH = "sync -f .\n"
 
 
@@ -186,7 +193,7 @@ def fill_volume(
 def copy_volume(
     context: ClusterWriter, source: Volume, target: Volume, on_progress: Callable[[int], None] = lambda copied: None
 ) -> int:
-    """Fill a volume with an exact copy of another, and return the size of the tar stream.
+    """Fill the `target` volume with an exact copy of `source`, and return the size of the tar stream.
 
     `on_progress` is called with the number of bytes copied so far.
     """

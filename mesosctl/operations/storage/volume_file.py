@@ -74,8 +74,9 @@ class TarTarget:
 
     @property
     def is_file(self) -> bool:
-        """Whether the target is or will be a regular file. Unlike a pipe, a file can be written again from the
-        start.
+        """Whether the target is or will be a regular file.
+
+        Unlike a pipe, a file can be written again from the start.
         """
         path = Path(self.name)
         return not self.stream and (path.is_file() or not path.exists())

@@ -93,8 +93,8 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.plan_without_move_support(workloads, hostnames, reason)
-        # `Capability.TRASH` shows that the cluster runs mesosctl's own Mesos and Marathon. That Marathon lacks the API
-        # for moves only in older releases, so an upgrade would make the move possible.
+        # `Capability.TRASH` shows that the cluster runs mesosctl's own Mesos and Marathon. If that Marathon lacks the
+        # API for moves, it is merely outdated. So ask for an upgrade instead of giving up the volumes.
         if plan.losses and context.cluster.can(Capability.TRASH):
             raise _make_move_refusal(host, reason, "mesosctl upgrade") from None
         return plan
@@ -104,8 +104,8 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
             raise _make_move_refusal(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
 
-    # The master reports a drained agent as inactive, even if it is running. So only `holdings` can show whether a
-    # drained agent responds.
+    # Find out whether the leaving agent responds. The master does not report a drained (`deactivated`) agent as
+    # connected, even if the agent is running. For such an agent, only an error in `holdings` shows that it is down.
     own_agent = next(
         (agent for agent in agents if is_agent_of_host(agent, host) and (agent.connected or agent.deactivated)), None
     )
@@ -160,7 +160,7 @@ def plan_giving_up(context: ClusterReader, host: Host) -> VolumePlan:
 def move_volumes(
     context: ClusterWriter, host: Host, plan: VolumePlan, timeout: float, meter: Meter = show_no_progress
 ) -> None:
-    """Move all instances off the host, one at a time, except those that the plan gives up."""
+    """Move all instances off the host, one at a time, except the instances whose volumes the plan gives up."""
     if not (workloads := _fetch_resident_workloads(context, host)):
         return
     try:
@@ -269,8 +269,8 @@ class _Mover:
     def _cancel_on_failure(self, resident: Resident) -> Iterator[None]:
         """Cancel the move if the block fails, so that no reservation is left behind.
 
-        Marathon refuses the cancellation if it has already switched the instance and launched a task. That error is
-        ignored.
+        The cancellation may fail too, because Marathon refuses it once the instance has been switched and a task has
+        been launched. That second error is ignored.
         """
         try:
             yield
@@ -307,7 +307,7 @@ class _Mover:
         raise UnfitTarget("\n    ".join([head, *reasons]), fix=f"{fix}; then run this again")
 
     def _reserve(self, resident: Resident, hostname: str) -> Resident | None:
-        """Ask Marathon for a spare site on an agent. Return the instance once it has the site, or None after a
+        """Ask Marathon for a spare site on an agent, and wait for it. Return the updated instance, or None on
         timeout.
         """
         seconds = min(RESERVE_SECONDS if hostname == ANY_AGENT else PREFERRED_SECONDS, self._timeout)
@@ -361,8 +361,8 @@ class _Mover:
     def _finish(self, resident: Resident) -> None:
         """Wait until the instance works on the copy, and then release the original volumes.
 
-        Raises MesosctlError if the instance does not work. Before that, the instance is moved back to the original
-        volumes if that is safe. Otherwise both sites are kept.
+        Raises MesosctlError if the instance does not work on the copy. If it is safe, the instance is first moved back
+        to its original volumes. Otherwise both sites are kept.
         """
         try:
             moved = self._residents.wait_ready(resident.id)
@@ -410,7 +410,7 @@ class _Mover:
             # The copy's agent is silent, so nobody can tell whether the task has started.
             return False
 
-        # The hold stops a launch that is under way.
+        # A task may be starting on the copy right now. The hold stops that task.
         with self._residents.hold_with_lease(resident.id, HOLD_REASON) as stopped:
             # Checked again, because the task may have started, and written to the copy, before the hold stopped it.
             if stopped.awaits_first_start:

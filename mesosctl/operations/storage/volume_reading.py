@@ -54,6 +54,7 @@ class VolumeReader:
         self.pauses: list[Pause] = []
         self._context = context
         self._copies_locally = copies_locally
+        # `Pauses` is the helper that stops instances and waits for their return. It is not a list of `Pause` records.
         self._stopper = Pauses(context)
         self._lost_copies: set[str] = set()
         """The ids of the instances whose local copy was lost. No second copy is made for them."""
@@ -108,12 +109,11 @@ class VolumeReader:
     def _prepare_copies(
         self, instance: Resident, volumes: Sequence[StoredVolume], copy_scripts: ExitStack
     ) -> list[LocalCopy]:
-        """Return a `LocalCopy` for each volume, measured but not yet made. Return an empty list if copies cannot be
-        used.
+        """Return a `LocalCopy` for each volume, measured but not yet made.
 
-        Either all volumes get a copy or none does. If even one volume had no copy, the instance would have to stay
-        stopped during the transfer anyway. The scripts that keep the copies on the host run until `copy_scripts` is
-        closed.
+        The list is empty if copies cannot be used. Either all volumes get a copy, or no volume does. If even one volume
+        had no copy, the instance would have to stay stopped during the transfer anyway. The scripts that keep the
+        copies on the host run until `copy_scripts` is closed.
         """
         if not self._copies_locally or instance.suspended or instance.id in self._lost_copies:
             return []

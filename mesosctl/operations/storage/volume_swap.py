@@ -32,10 +32,12 @@ In that case the folders lie inside the volume. The glob also matches the trash 
 there.
 """
 SET_ASIDE = "set-aside"
-"""What the swap prints on standard error if the volume had contents."""
+"""The word that the swap prints on standard error if the volume had contents."""
 
-# Deletes the leftovers of earlier fillings, and creates the folder. Leftovers are renamed before they are deleted.
-# Otherwise an earlier mesosctl process that was only suspended could resume, and swap in half-deleted data.
+# Prepares the parent directory, which `${folder%/*}` stands for. The three `find` commands rename each leftover
+# `incoming` of an earlier filling to `stale`, delete each `stale`, and delete empty folders of earlier fillings. The
+# last line creates FOLDER. The rename comes first because an earlier mesosctl process may only be suspended. If that
+# process resumed, it could otherwise swap in half-deleted data.
 _PREPARE = """\
 umask 077
 mkdir -p "${folder%/*}" && cd -P "${folder%/*}" || exit 2
@@ -44,16 +46,18 @@ find . -mindepth 2 -maxdepth 2 -path "./$siblings/stale" -execdir rm -rf --one-f
 find . -mindepth 1 -maxdepth 1 -name "$siblings" -type d -empty -delete
 mkdir -m 700 "$folder" || exit 2
 """
-# Changes into the folder, and checks that it is still ours. On a whole disk the folder lies inside the volume, so the
-# task's account could replace it with a link.
+# Changes into FOLDER, and checks that it is still ours: it is no link, it belongs to root, and only root can enter it.
+# On a whole disk FOLDER lies inside the volume, so the task's account could have replaced FOLDER with a link.
 _ENTER = """\
 cd -P "$folder" || exit 2
 [ "$PWD" = "$(cd -P "${folder%/*}" && pwd)/${folder##*/}" ] && [ -n "$(find . -maxdepth 0 -user root ! -perm /077)" ] ||
   { echo "$folder has been replaced" >&2; exit 2; }
 """
-# The script's arguments are accounts. It makes the first account that exists (the `heir`) the owner of the new files,
-# unless one of the accounts owns them already. This is needed because an account has different uids on different hosts,
-# and Apache's agent changes the owner of only the volume's top directory.
+# Gives the new files to the app's account. That is needed because an account has different uids on different hosts, and
+# Apache's agent changes the owner of only the volume's top directory. The script's arguments are account names. The
+# loop sets `heir` to `+UID:+GID` of the first account that exists, or leaves `heir` empty if one of the accounts
+# already owns the data. If the data belongs to root, all files then go to the heir. Otherwise only the files of the
+# present owner do.
 _HAND_OVER = """\
 owner=$(stat -c %u incoming) || exit 2
 heir=
@@ -69,19 +73,22 @@ elif [ -n "$heir" ]; then
 fi
 sync -f .
 """
-# Begins the swap, and ignores signals from here on. Nothing slow may come between this and the renames. If mesosctl is
-# interrupted, it lets the app start without waiting for the script, so the renames must be done by then.
+# Begins the swap, and ignores signals from here on. Nothing slow may come between this piece and the renames. If
+# mesosctl is interrupted, it lets the app start without waiting for the script, so the renames must be done by then.
 _UNINTERRUPTED = """\
 [ -d incoming ] || { echo 'another command has filled it meanwhile' >&2; exit 2; }
 trap '' HUP INT TERM PIPE
 """
+# Swaps an ordinary volume: renames the volume to `data`, and `incoming` to the volume. If the second rename fails, the
+# first is undone.
 _SWAP_DIRECTORY = """\
 [ ! -e "$volume" ] || mv -T "$volume" data || exit 2
 mv -T incoming "$volume" || { mv -T data "$volume"; exit 2; }
 """
-# A whole disk is a mount point, which cannot be renamed, so its entries are moved instead. `..` is the volume, and
-# `like A B` gives B the owner and mode of A. The disk's lost+found stays in place, unless the new data has its own
-# lost+found.
+# Swaps a volume that is a whole disk. A mount point cannot be renamed, so its entries are moved instead. `..` is the
+# volume. `move A B` moves the entries of A into B, except the fillings' folders and `$stays`. `$stays` keeps the disk's
+# lost+found in place, unless the new data has its own lost+found. `like A B` gives B the owner and mode of A. The old
+# entries move to `data`, and then the new entries move into the volume. A failed step is undone.
 _SWAP_ENTRIES = """\
 stays=lost+found
 [ ! -e incoming/lost+found ] || stays=$siblings
@@ -91,12 +98,13 @@ mkdir data && like .. data || exit 2
 move .. data || { move data ..; exit 2; }
 move incoming .. && like incoming .. || { move .. incoming && move data .. && like data ..; exit 2; }
 """
-# Prints `SET_ASIDE` if there are previous contents.
+# Flushes the disk, removes `data` if it is empty, and prints `SET_ASIDE` if `data` remains.
 _REPORT = f"""\
 sync -f . || exit 2
 rmdir data/lost+found data 2>/dev/null
 [ ! -e data ] || echo {SET_ASIDE} >&2
 """
+# Deletes `incoming`, and then FOLDER and its parent if they are empty. The parent is kept if it is the volume itself.
 _CLEAN_UP = """\
 rm -rf --one-file-system incoming
 rmdir "$folder" 2>/dev/null

@@ -22,13 +22,16 @@ from mesosctl.tasks.mesos.flags import agent_flags
 
 TIMEOUT_SECONDS = 1800.0
 """The time limit for measuring a volume, and for pulling an image."""
-# Prints the bytes that a volume uses. Files may vanish while the task runs, so the exit status of du means nothing.
+# Prints the bytes that a volume uses. The exit status of du is ignored, because du fails if a file vanishes, and the
+# task is still running.
 _USED_BYTES_SCRIPT = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
 # Prints the number of a volume's device, and on a second line the bytes that are free on it.
 _FREE_BYTES_SCRIPT = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
-# Pulls an image, unless it is cached and the app accepts a cached image. `logins` is Docker's config with the registry
-# credentials, as a path or as JSON. The agent accepts several names for Docker Hub in that config, but Docker's client
-# looks only for `https://index.docker.io/v1/`. So sed rewrites the other names.
+# Pulls `{image}` through the Docker socket `{socket}`. `{may_be_cached}` is the command `true` or `false`. If it is
+# `true` and the host already has the image, the script exits at once. `{logins}` is Docker's config with the registry
+# credentials, either as a path or as JSON. The script copies that config into a temporary folder for the pull. While
+# copying, sed rewrites the names of Docker Hub: the agent accepts several names, but Docker's client looks only for
+# `https://index.docker.io/v1/`.
 _PULL_SCRIPT = """\
 export DOCKER_HOST=unix://{socket}
 ! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
