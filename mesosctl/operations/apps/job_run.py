@@ -79,7 +79,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
         jobs = JobClient(connection.marathon)
         if isinstance(self.job, str):
-            # Raise an error if the job needs a Docker image but the cluster has no Docker. The check expects app
+            # Refuse a job with a Docker image if this is a `mesosctl dev` cluster without Docker. The check expects app
             # definitions, so the job's `run` section is passed in place of an app's `container`.
             connection.refuse_images_without_docker([{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job)

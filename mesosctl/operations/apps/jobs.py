@@ -70,8 +70,8 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     def plan(self, connection: ClusterConnection) -> JobsPlan:
         """Have Marathon check the definitions, and compare them with the stored jobs."""
         jobs = JobClient(connection.marathon)
-        # Raise an error if a job needs a Docker image but the cluster has no Docker. The check expects app definitions,
-        # so each job's `run` section is passed in place of an app's `container`.
+        # Refuse a job with a Docker image if this is a `mesosctl dev` cluster without Docker. The check expects app
+        # definitions, so each job's `run` section is passed in place of an app's `container`.
         connection.refuse_images_without_docker(
             {"id": job.id, "container": job.body["run"]} for job in self.definitions
         )
