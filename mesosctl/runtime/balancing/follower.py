@@ -1,11 +1,11 @@
-"""Long-polls an endpoint of Marathon, and switches to another Marathon server if the current one stops answering.
+"""Long-polls an endpoint of Marathon, and switches to another Marathon server if the current server stops answering.
 
-The ingress and the service for DNS names subclass `MarathonFollower` to learn about changes of apps and tasks. Each
-answer has a digest. The next request sends that digest back, and Marathon then delays its answer until something has
-changed.
+The load balancer (the "ingress") and the DNS service subclass `MarathonFollower` to learn about changes of apps and
+tasks. Each answer has a digest. The next request sends that digest back, and Marathon then delays its answer until
+something has changed.
 
-One Marathon server is the leader, and the others forward requests to it. A leader that hangs does not close its
-connections, so a client cannot tell it from a slow leader. While an answer is overdue, the follower therefore asks the
+One Marathon server is the leader, and the other servers forward requests to it. A leader that hangs does not close its
+connections, so to a client it looks like a slow leader. While an answer is overdue, the follower therefore asks the
 other servers who the leader is. Those servers delay their reply until there is a leader that responds.
 """
 
@@ -31,7 +31,7 @@ T = TypeVar("T")
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=2, sock_read=10)
 _LEADER_HEADER = "X-Marathon-Leader"
 FIRST_ANSWER_SECONDS = 0.5
-"""After this time, the first answer is overdue. Marathon normally sends it at once."""
+"""After this time, the answer to the first request is overdue. Marathon normally sends that answer at once."""
 NEXT_ANSWER_SECONDS = 5.5
 """After this time, a later answer is overdue. Marathon waits up to five seconds for a change."""
 
@@ -95,7 +95,7 @@ class MarathonFollower(ABC):
                 url = new_leader.url
             except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
                 self._record_failure(url, error)
-                # Continue with the next server, and after the last with the first.
+                # Continue with the next server. After the last server, begin again with the first.
                 url = access.marathons[(access.marathons.index(url) + 1) % len(access.marathons)]
                 await asyncio.sleep(self._retry_seconds)
 
@@ -160,7 +160,9 @@ class MarathonFollower(ABC):
         raise _NewLeaderError(leader_watches[watch])
 
     async def _wait_for_new_leader(self, session: aiohttp.ClientSession, url: str, delay: float) -> str:
-        """After `delay` seconds, keep asking the server at `url` who leads. Return as soon as it names a new leader."""
+        """After `delay` seconds, keep asking the server at `url` who leads, until it names a new leader. Return that
+        leader.
+        """
         pause = delay
         while True:
             await asyncio.sleep(pause)
@@ -172,7 +174,7 @@ class MarathonFollower(ABC):
                     return leader
                 if response.status < 500:
                     # The leader has not changed, and is merely slow. Ask less often, because frequent requests from
-                    # every host would add to its load.
+                    # every host would add to the leader's load.
                     pause = NEXT_ANSWER_SECONDS
 
     def _create_session(self, access: MarathonAccess) -> aiohttp.ClientSession:
@@ -187,7 +189,8 @@ class MarathonFollower(ABC):
     ) -> None:
         """Remember the leader that is named in a response's header. aiohttp calls this after every request.
 
-        Answers from `/v2/leader` are ignored, because `_wait_for_new_leader` compares them with the remembered leader.
+        Answers from `/v2/leader` must not change the remembered leader. `_wait_for_new_leader` compares those answers
+        with the remembered leader, and would never see a difference.
         """
         if not request.url.path.endswith("/v2/leader"):
             self._leader = request.response.headers.get(_LEADER_HEADER, self._leader)

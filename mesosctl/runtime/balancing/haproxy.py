@@ -1,4 +1,4 @@
-"""Starts, reloads, controls and stops an HAProxy process, for the ingress and for virtual IPs.
+"""Starts, reloads, controls and stops an HAProxy process, which balances requests among the tasks of apps.
 
 HAProxy runs in master-worker mode, and "master" in this file means HAProxy's master process. On a reload, the master
 hands the listening sockets to a new worker, while the old worker finishes its open connections. This module talks to
@@ -62,7 +62,8 @@ def render_connection_limit() -> str:
     """
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     descriptors = min(hard_limit, _MAX_DESCRIPTORS)
-    # Each connection needs two descriptors, so this leaves a fifth of them for health checks and everything else.
+    # Each connection needs two descriptors. So the connections use at most four fifths of the descriptors, and one
+    # fifth is left for health checks and everything else.
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
 
 
@@ -157,7 +158,7 @@ class Haproxy:
             await self._process.wait()
 
     async def _begin_load(self) -> _Processes:
-        """Start HAProxy, or signal it to reload. Return the reload count and the workers that it had before."""
+        """Start HAProxy, or signal it to reload. Return its reload count and its workers from before that."""
         if not self._process:
             # -W selects master-worker mode, and -S opens the master's socket.
             master = f"{self._folder}/{_MASTER},mode,600"
@@ -171,10 +172,11 @@ class Haproxy:
         """Wait until a worker that is not in `before` is serving, and return its pid.
 
         It is not enough that the master lists the new worker. From HAProxy 3.1 on, the master lists a worker that has
-        not read the configuration yet, and the master ignores signals until then. So the worker itself must answer.
+        not read the configuration yet. The master also ignores signals until that worker is ready. So this method waits
+        for an answer from the worker itself.
 
-        Raises HaproxyError if the reload has failed. That is the case if the reload count has gone up but there is no
-        new worker. The master's count of failed reloads is not used, because HAProxy 2.4 lacks it.
+        Raises HaproxyError if the reload has failed, which shows in a higher reload count without a new worker. The
+        master's own count of failed reloads is not used, because HAProxy 2.4 has no such count.
         """
         while True:
             await asyncio.sleep(_POLL_SECONDS)

@@ -13,17 +13,20 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _FEWEST_SLOTS = 8
 _MOST_SPARE_SLOTS = 256
-"""A backend gets spare slots, for tasks that do not exist yet, only until it has this many slots in total."""
+"""The number of slots up to which a backend gets spare slots for future tasks.
+
+A backend with more tasks than this gets only enough slots for its current tasks.
+"""
 
 
 def assign_slots(route: IngressRoute, old_slots: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
     """Return a backend's new slots, given its `old_slots` and the current tasks of its route.
 
-    A route is one port of an app, and its upstreams are the app's tasks. A slot holds a task's (host, port), or None if
-    the slot is free. A task keeps its slot, and new tasks take free slots.
+    A route is one port of an app, and the route's upstreams are the app's tasks. A slot holds a task's (host, port), or
+    None if the slot is free. A task keeps its slot, and new tasks take free slots.
 
-    The number of slots never shrinks. That number is doubled until there is room for twice the app's instances (up to
-    `_MOST_SPARE_SLOTS`), so that a rolling upgrade needs no reload.
+    The number of slots never shrinks. It is doubled until there is room for twice the app's instances, so that a
+    rolling upgrade needs no reload. `_MOST_SPARE_SLOTS` limits this extra room.
     """
     addresses = {(upstream.host, upstream.port) for upstream in route.upstreams}
     needed_size = max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS))
@@ -33,15 +36,15 @@ def assign_slots(route: IngressRoute, old_slots: Sequence[ServerSlot]) -> tuple[
     if size == len(old_slots) and addresses == set(filter(None, old_slots)):
         return tuple(old_slots)
 
-    # Go through the old and the added slots. A slot whose task still exists keeps it. Any other slot gets the next new
-    # address, or becomes free when none is left.
+    # Go through the old and the added slots. A slot stays unchanged if its task still exists. Any other slot gets the
+    # next new address, or becomes free when no new address is left.
     new_addresses = iter(sorted(addresses.difference(old_slots)))
     added_slots = [None] * (size - len(old_slots))
     return tuple(slot if slot in addresses else next(new_addresses, None) for slot in (*old_slots, *added_slots))
 
 
 def build_slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
-    """Return the runtime API commands that change the slots of `old` into those of `new`.
+    """Return the runtime API commands that change a backend's slots from `old.slots` to `new.slots`.
 
     Additions come before removals, so that the backend is not empty in between.
     """

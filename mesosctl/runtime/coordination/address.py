@@ -26,7 +26,7 @@ class ZooKeeperUrl(msgspec.Struct, frozen=True):
     servers: str
     """The ZooKeeper servers as host:port, separated by commas."""
     path: str
-    """The path of the masters' nodes. It has a leading slash, but no trailing one."""
+    """The path of the masters' nodes. It begins with a slash, and does not end with a slash."""
     user: str | None = None
     password: str | None = None
     others: tuple[str, ...] = ()

@@ -2,9 +2,9 @@
 
 With a `zk://` address, the leader is looked up in ZooKeeper. Each master that takes part in the election (a candidate)
 has a sequential node `json.info_NUMBER` below the URL's path. That node contains the master's MasterInfo as JSON. The
-candidate with the lowest number leads, and children with other names are ignored.
+candidate with the lowest number leads. Nodes with other names are ignored.
 
-With a host:port address, that one master is always the leader.
+With a host:port address, the master at that address is always the leader.
 """
 
 from __future__ import annotations
@@ -63,9 +63,8 @@ def format_endpoint(master: MasterInfo) -> str:
 async def read_leader(session: ZooKeeperSession, path: str, *, watch: bool) -> MasterInfo | None:
     """Return the MasterInfo of the candidate with the lowest number.
 
-    Returns None if there is no candidate, or if that candidate's node cannot be decoded. With `watch`, ZooKeeper
-    notifies the session when the result may have changed, and the session then calls the callback that it was created
-    with.
+    Returns None if there is no candidate, or if that candidate's node cannot be decoded. With `watch`, the session's
+    callback `changed` is called later, when the result may have changed.
     """
     while True:
         try:
@@ -102,7 +101,7 @@ def _get_sequence_number(candidate: str) -> int:
 
 
 async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
-    """Yield the leader that ZooKeeper reports, at first and after each change.
+    """Yield the leader that ZooKeeper reports: once at the start, and again after each change.
 
     The last known leader stays valid during a short loss of connection. After `session_timeout` seconds without a
     connection, None is yielded.
@@ -125,8 +124,8 @@ async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGene
                 leader = last_leader
                 loop.call_later(RETRY_SECONDS, changed.set)
 
-            # Update the time of the last connection. If the session was connected in the previous round, it stayed
-            # connected until just now, because losing the connection wakes this loop at once.
+            # Update the time at which the session was last connected. If the session was connected in the previous
+            # iteration, it stayed connected until just now, because losing the connection wakes this loop at once.
             if session.connected or was_connected:
                 last_connected_at = loop.time()
             was_connected = session.connected

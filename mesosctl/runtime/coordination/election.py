@@ -3,14 +3,16 @@
 Each master is a candidate, and creates an ephemeral sequential node below a common path. The candidate whose node has
 the lowest number leads. Several times per session timeout, each candidate "checks" the election by reading the nodes.
 
-A leader that is cut off from ZooKeeper must step down before a successor can be elected. So the leader holds a lease,
-which each successful check renews. The lease is measured with the master's own clock, and always ends before ZooKeeper
-can expire the session. While the lease lasts, no other master can take over, even if the connection breaks or this
-process freezes. The one exception is that this process exits. A watchdog process (`SessionReleaser`) then closes the
-session, so that a successor is elected at once.
+A leader that is cut off from ZooKeeper must step down before a successor can be elected. So the result of a check is
+valid only for a limited time, the "lease", and each successful check renews the lease. The lease is measured with the
+master's own clock, and always ends before ZooKeeper can expire the session. While a leader's lease lasts, no other
+master can take over, even if the connection breaks or the leader's process freezes.
 
-In every check, a leader also writes to its own node. A read would not prove anything, because a ZooKeeper server that
-has lost its quorum still answers reads.
+If the leader's process exits, a successor need not wait for the lease. A watchdog process (`SessionReleaser`) then
+closes the session, so that the successor is elected at once.
+
+In every check, a leader also writes to its own node. A read would not prove that the leader still leads, because a
+ZooKeeper server that has lost its quorum still answers reads.
 
 A candidate is in one of three states:
 
@@ -46,14 +48,14 @@ CHECKS_PER_TIMEOUT = 4
 LEASE_FRACTION = 0.85
 """The length of the lease, as a fraction of the session timeout.
 
-The fraction is less than 1 because a session may expire a little earlier than its client expects. ZooKeeper's servers
-report live sessions to ZooKeeper's own leader only about once a second.
+The fraction is less than 1 because a session may expire a little earlier than its client expects. The reason is that
+ZooKeeper's servers report live sessions to ZooKeeper's own leader only about once a second.
 """
 RETRY_SECONDS = 0.5
 RECONNECT_SECONDS = 2.0
 """How long a candidate that is shutting down waits for a connection, which it needs to close its session.
 
-This is longer than the longest pause between the session's attempts to connect.
+This time is longer than the longest pause between the session's attempts to connect.
 """
 
 
@@ -162,8 +164,8 @@ class Election:
 
     async def _check(self) -> None:
         """Make sure that this master is a candidate, find the leader, and renew the lease."""
-        # The lease is counted from before the requests are sent. ZooKeeper restarts the session timeout when it
-        # receives a request, which is earlier than when the answer arrives here.
+        # Count the lease from the time before the requests are sent. ZooKeeper restarts the session timeout when it
+        # receives a request. A lease that was counted from the answer could therefore outlast the session.
         started_at = monotonic()
 
         if self._own_node is None:
@@ -201,7 +203,8 @@ class Election:
     async def _ensure_own_node(self, names: list[str]) -> str:
         """Return the name of this session's candidate node, and create the node if there is none."""
         # An earlier attempt to create the node may have succeeded although its answer was lost, so look for that node
-        # first. If a second node were created, nobody would lead when the forgotten first node had the lowest number.
+        # first. If this master created a second node, it would not recognize the first node as its own. Nobody would
+        # lead once the first node had the lowest number.
         for name in names:
             state = await self.session.exists(f"{self.url.path}/{name}")
             if state is not None and state.owner_session_id == self.session.id:

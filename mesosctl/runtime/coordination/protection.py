@@ -4,8 +4,8 @@ Nodes that were created without credentials are "open": every client may change 
 its ACL, so that only clients with the credentials can change it.
 
 A newly elected leader protects the nodes. But it first waits until all candidates in the leader election have
-credentials, because a candidate without credentials could never lead afterwards. The top node is protected last, so its
-ACL shows whether the whole tree has been protected.
+credentials. A candidate without credentials could not write to the protected nodes, and so could never lead. A parent
+node is protected after its children, so the ACL of the topmost node shows whether the whole tree has been protected.
 """
 
 from __future__ import annotations
@@ -55,8 +55,9 @@ class Protection:
     def __init__(self, session: ZooKeeperSession, path: str, election: str | None = None) -> None:
         """`election` is the parent of the candidates' nodes. Omit it if those nodes are directly below `path`.
 
-        `election` also decides who may read the data. If it is omitted, everybody may still read all nodes. If it is
-        given, everybody may read only `path` itself and the election's nodes, and all other nodes need credentials.
+        `election` also decides who may read the protected nodes. Without `election`, everybody may still read all
+        nodes. With `election`, everybody may read `path` itself and the election's nodes, but reading any other node
+        needs credentials.
         """
         self._session = session
         self._path = path

@@ -91,11 +91,11 @@ FILE_NAME = "registry"
 COMPACT_ABOVE_BYTES = 1 << 20
 
 _FORMAT_MARKER_START = b'{"format":'
-"""How a format marker begins.
+"""The beginning of a format marker, a line that states the version of the file's format.
 
-This release never writes a marker. A future release that changes the file's format will put a marker on the first line,
-so that this release refuses the file instead of misreading it. An ordinary line cannot be mistaken for a marker,
-because its values are strings.
+This release of mesosctl never writes a marker. A future release that changes the format will put a marker on the first
+line, so that this release refuses the file instead of misreading it. An ordinary line cannot be mistaken for a marker,
+because the JSON values in an ordinary line are strings.
 """
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(dict[str, bytes | None]).decode
@@ -184,7 +184,7 @@ class FileStorage:
             self._compact_above = COMPACT_ABOVE_BYTES + 2 * self._file.tell()
 
     def _compact(self) -> None:
-        """Replace the file with one that has only the current values."""
+        """Replace the file with a new file that has only the current values."""
         assert self._file is not None
         new_path = self._path.with_suffix(".new")
         new_file = new_path.open("wb")

@@ -5,7 +5,7 @@ The values are spread over 64 shards, because ZooKeeper lists a node's children 
 
 The node `registry` holds a counter, which each master increments when it takes over. That write also raises the node's
 ZooKeeper version. Every change is a transaction that first checks this version. A master that has lost the lead
-therefore cannot change anything, however late it wakes up.
+therefore cannot change anything, even if it was frozen and has not noticed the loss.
 """
 
 from __future__ import annotations
@@ -33,16 +33,17 @@ MAX_TRANSACTION_BYTES = 512 * 1024
 READS_AT_ONCE = 256
 """How many nodes are read concurrently.
 
-If only a few more requests were waiting to be sent, the ZooKeeper client library kazoo would block its caller.
+The number cannot be much higher. The ZooKeeper client library kazoo blocks its caller if too many requests are waiting
+to be sent.
 """
 NODES_PER_REQUEST = 64
 """How many nodes are read with one `multiRead` request."""
 RETRY_SECONDS = 0.1
 MAX_CONNECTION_LOSSES = 5
-"""How many times in a row the connection may be lost before a large change is given up as too large.
+"""After this many lost connections in a row, a change above `MAX_TRANSACTION_BYTES` fails as too large.
 
-ZooKeeper rejects a request above its limit `jute.maxbuffer` (1 MB) by closing the connection, which looks just like a
-network failure. A change is considered large if it exceeds `MAX_TRANSACTION_BYTES`.
+ZooKeeper rejects a request above its limit `jute.maxbuffer` (1 MB) by closing the connection. A single rejection looks
+just like a network failure, so only repeated losses show that the size is the cause.
 """
 
 Operation = Callable[[Any], None]
@@ -132,7 +133,8 @@ class ZooKeeperStorage:
         # are many nodes to read.
         read = self._read_together if len(paths) > READS_AT_ONCE else self._read_singly
         contents: list[bytes] = []
-        # Take the next paths that have not been read. After an error, the same paths are taken again.
+        # `len(contents)` is the number of nodes that have been read, so this takes the next unread paths. After an
+        # error, the same paths are taken again.
         while part := paths[len(contents) : len(contents) + READS_AT_ONCE]:
             try:
                 contents += await read(part)

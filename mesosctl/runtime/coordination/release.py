@@ -1,9 +1,9 @@
 """Closes the ZooKeeper session of a process that has died, so that a new leader is elected without a session timeout.
 
 Each candidate in a leader election starts a watchdog shell, and writes its session's id and password to the shell
-through a pipe. When the candidate exits, the kernel closes the pipe. The shell then runs this module as a program,
-which resumes the session and closes it. A candidate that merely hangs keeps the pipe open, so its session is left
-alone.
+through a pipe. When the candidate exits, the kernel closes the pipe. The shell then runs this module as a program. The
+program connects to ZooKeeper with the id and password, which "resumes" the session, and closes the session. A candidate
+that merely hangs keeps the pipe open, so its session is left alone.
 
 The session's password is never written to disk. No systemd unit or start script is involved, so this works however the
 candidate was started. If the shell is killed too, the session expires as usual.
@@ -83,6 +83,7 @@ def _start_shell() -> subprocess.Popen[bytes]:
     """Start the watchdog shell. Raises OSError."""
     # Both -I and -P keep Python from importing modules from the working directory.
     release = [sys.executable, "-I" if sys.flags.isolated else "-P", "-m", MODULE]
+    # "release-session" is only the shell's `$0`. The script gets `release` as its arguments.
     command = ["/bin/sh", "-c", _WAIT_THEN_RUN, "release-session", *release]
     return subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0, start_new_session=True)
 

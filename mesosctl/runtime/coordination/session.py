@@ -1,8 +1,8 @@
 """An asyncio interface to ZooKeeper, on top of the threaded client library kazoo.
 
-Leader election, leader detection and the registry all use `ZooKeeperSession`. kazoo connects, pings and reconnects by
-itself, and opens a new session when the old one has expired. Requests that are unanswered when the connection breaks
-fail with `ConnectionLoss`; they may or may not have been carried out.
+Leader election, leader detection and the master's registry all use `ZooKeeperSession`. kazoo connects, pings and
+reconnects by itself, and opens a new session when the old session has expired. Requests that are unanswered when the
+connection breaks fail with `ConnectionLoss`. Such a request may or may not have been carried out.
 """
 
 from __future__ import annotations
@@ -63,8 +63,9 @@ REPEAT_SECONDS = 60.0
 class RepeatFilter(logging.Filter):
     """A log filter that passes each distinct message only once a minute.
 
-    Without it, kazoo would log every attempt to connect, several times a second. The filter needs a lock, because the
-    kazoo threads of all sessions call it. An exception from a race would end such a thread.
+    Without the filter, kazoo would log every attempt to connect, several times a second. The filter needs a lock,
+    because the kazoo threads of all sessions call it. A race could otherwise raise an exception, which would end the
+    kazoo thread.
     """
 
     def __init__(self, monotonic: Callable[[], float] = time.monotonic) -> None:
@@ -127,8 +128,8 @@ def _make_handler(seconds: float, context: ssl.SSLContext | None) -> Any:
         return context.wrap_socket(plain, server_hostname=hostname) if context else plain
 
     def select(readers: list[Any], writers: list[Any], errors: list[Any], timeout: float | None = None) -> Any:
-        # One TLS record can hold several answers. OpenSSL buffers the answers that have not been read yet, where
-        # select(2) cannot see them. So report such sockets as readable.
+        # One TLS record can hold several answers. OpenSSL buffers the answers that have not been read yet, and
+        # select(2) cannot see that buffer. So report a socket with buffered answers as readable.
         decrypted = [reader for reader in readers if isinstance(reader, ssl.SSLSocket) and reader.pending()]
         return (decrypted, [], []) if decrypted else select_plain(readers, writers, errors, timeout)
 
@@ -309,9 +310,9 @@ class ZooKeeperSession:
         return results
 
     def _on_watch_event(self, event: object) -> None:
-        # The watcher must be a method. kazoo keeps a node's watchers in a set until the watch fires. A bound method is
-        # stored in that set only once, however often the node is watched. A new function for each request would pile
-        # up.
+        # This watcher is a method, and not a new function for each request, because kazoo keeps a node's watchers in a
+        # set until the watch fires. The set stores a bound method only once, however often the node is watched. New
+        # functions would pile up in the set.
         self._notify_loop()
 
     def _on_state_change(self, state: str) -> None:
