@@ -147,9 +147,9 @@ class Certificate:
 
 
 class Keyring:
-    """Loads the private keys that one command needs, and decides in which order they are offered to a server.
+    """Loads the private keys that one command needs, and decides the order for offering them to a server.
 
-    Each file is read once, whatever the number of hosts. All threads share one keyring.
+    Each file is read once, however many hosts there are. All threads share one keyring.
     """
 
     def __init__(self, cluster_key: Path, *, may_use_node_key: bool = False) -> None:
@@ -157,6 +157,7 @@ class Keyring:
         self._may_use_node_key = may_use_node_key
         self._lock = threading.Lock()
         self._files: dict[Path, PKey | UnusableKey | None] = {}
+        """The result of loading each key file: the key, the error, or None if the file does not exist."""
         self._encrypted: set[Path] = set()
         self._agents: dict[str, SharedAgent | None] = {}
         self._last_accepted_key = b""
@@ -188,8 +189,8 @@ class Keyring:
     def list_encrypted_keys(self, endpoint: SshEndpoint) -> list[Path]:
         """Return the key files for this server that could not be loaded for lack of a passphrase.
 
-        A file is listed even if another thread has unlocked it since, so that the caller still retries the login with
-        that key.
+        A file stays listed after another thread has unlocked it. The caller's login has not tried that key yet, so the
+        caller must still retry.
         """
         paths = [identity.path for identity in endpoint.identities] or _list_default_key_paths()
         return [path for path in paths if path in self._encrypted]
@@ -205,10 +206,10 @@ class Keyring:
         return True
 
     def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
-        """Yield the keys to offer to a server, in order. A key with certificates is offered with each of them, then
-        alone.
+        """Yield the keys to offer to a server, in order.
 
-        Problems with key files are appended to `problems`.
+        If a key has certificates, it is first offered with each certificate, and then without one. Problems with key
+        files are appended to `problems`.
         """
         certificates = list(_read_certificates(endpoint.certificates, problems))
         host_candidates = list(self._iter_configured_keys(endpoint, problems))
@@ -216,7 +217,7 @@ class Keyring:
             yield from _pair_with_certificates(candidate, certificates)
 
         # Skip the keys that were offered above. Skip the node key too, even if the SSH agent holds it. The hosts may
-        # restrict that key, and sshd would then accept the key but give no shell.
+        # restrict the node key to a few commands, and sshd would then accept the login but give no shell.
         node_candidates = self._load_node_key()
         excluded_keys = {candidate.key.asbytes() for candidate in (*host_candidates, *node_candidates)}
         shared = [
@@ -264,7 +265,7 @@ class Keyring:
                 yield Candidate(f"key {identity.path}", key)
 
     def _iter_shared_keys(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
-        """Yield the keys that any server may be offered: the agent's, the cluster's, and the user's default keys."""
+        """Yield the keys that are not tied to one server: the agent's keys, the cluster's key, and the default keys."""
         for key in self._list_agent_keys(endpoint, problems):
             yield Candidate(f"agent key {getattr(key, 'comment', '') or key.get_name()}", key)
         for path in (self._cluster_key, *_list_default_key_paths()):
@@ -288,7 +289,8 @@ class Keyring:
     def _list_agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
         """Return the keys of the SSH agent for this server, connecting to the agent on first use.
 
-        An unreachable agent is added to `problems` only if ssh_config sets it. A stale SSH_AUTH_SOCK is not reported.
+        An unreachable agent is added to `problems` only if ssh_config names the agent's socket. A stale SSH_AUTH_SOCK
+        is not reported.
         """
         path = os.environ.get("SSH_AUTH_SOCK", "") if endpoint.agent is None else str(endpoint.agent)
         if not path or endpoint.agent == NO_AGENT:
@@ -325,10 +327,9 @@ class SingleKeyKeyring(Keyring):
 
 
 class KeyringWithoutClusterKey(Keyring):
-    """A keyring that never offers the cluster's key to hosts, even if that key is in the agent or configured for a
-    host.
+    """A keyring that never offers the cluster's key to hosts.
 
-    Bastions are still offered every key.
+    The key is left out even if it is in the agent, or is configured for a host. Bastions are still offered every key.
     """
 
     def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
@@ -414,8 +415,8 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
     except OSError as error:
         raise UnusableKey(f"key {path} cannot be read ({error.strerror})") from None
     except (PasswordRequiredException, TypeError):
-        # The library raises TypeError both for a missing passphrase and for a needless one. If we gave a passphrase,
-        # the key is not encrypted, and the passphrase was meant for another key.
+        # The library raises TypeError both for a missing passphrase and for an unneeded passphrase. So if we gave a
+        # passphrase, the key is not encrypted, and the passphrase was meant for another key.
         if passphrase:
             return _read_key(path, "")
         raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
@@ -535,9 +536,9 @@ class SshLogin:
     def _ask_for_methods(self, transport: SshProtocol) -> None:
         """Record which authentication methods the server allows.
 
-        A server lists its methods whenever it refuses an attempt. If it has not done so yet, an attempt with the method
-        "none" makes it list them. That attempt is avoided otherwise, because sshd counts it as a failure unless it is
-        the connection's first.
+        A server lists its methods whenever it refuses an attempt. If no list has arrived yet, this method provokes a
+        refusal with an attempt of the method "none". That is only a last resort, because sshd counts "none" as a failed
+        login unless it is the connection's first attempt.
         """
         if transport.is_active() and not (transport.login_methods or self.history.methods):
             with suppress(SSHException):
@@ -553,7 +554,7 @@ class SshLogin:
         self._ask_for_methods(transport)
         history.disconnect_reason = transport.disconnect_reason or history.disconnect_reason
 
-        # A passphrase can help only if the server accepts keys. If it has hung up, assume that it does.
+        # A passphrase can help only if the server accepts keys. If the server has hung up, assume that it accepts keys.
         may_accept_keys = hung_up or "publickey" in history.methods
         encrypted_keys = self.keyring.list_encrypted_keys(self.endpoint) if may_accept_keys else []
         ran_out_of_attempts = "too many" in transport.disconnect_reason.lower() and "password" not in history.tried

@@ -1,7 +1,8 @@
-"""Gives advice for a failed SSH login to the very machine on which mesosctl runs.
+"""Gives advice for a failed SSH login to the same machine that runs mesosctl.
 
 mesosctl reaches every host over SSH, even its own machine. Operators often do not expect that, and have not authorized
-their key there. `login.py` detects this case with `is_this_machine`, and adds the advice to its error message.
+their key on their own machine. `login.py` detects this case with `is_this_machine`, and adds the advice to its error
+message.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
     """Return whether an SSH login leads to the machine and the account that run mesosctl.
 
     Both the address and the host key must be this machine's. The address alone proves nothing, because a local port may
-    be forwarded to another machine. Nor does the key alone, because cloned machines share their host keys.
+    be forwarded to another machine. The key alone proves nothing either, because cloned machines share their host keys.
     """
     if host_key is None or endpoint.jump or endpoint.proxy_command:
         return False
@@ -40,10 +41,10 @@ def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
 
 
 def format_own_login_advice(endpoint: SshEndpoint) -> str:
-    """Return advice with the shell commands that add the operator's own key to their authorized_keys.
+    """Return advice with the shell commands that add the operator's own key to the operator's authorized_keys.
 
-    The key is the first existing one that mesosctl would offer at login. If there is none, the commands also create a
-    key.
+    The commands use the first existing key file that mesosctl would offer at login. If no key file exists, they also
+    create a key.
     """
     offered = [identity.path for identity in endpoint.identities]
     offered += [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]

@@ -1,7 +1,7 @@
 """Gives access to the standard input and output of a script that runs on a host over SSH.
 
-`SshConnection.pipe` returns a `Pipe` to callers that exchange data with a script while it runs. Downloads use it too,
-to stream the output.
+`SshConnection.pipe` returns a `Pipe` to callers that exchange data with a script while the script runs. Downloads also
+use a `Pipe`, to stream the output.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class Pipe:
         return self._arrived.popleft() if self._arrived else b""
 
     def rest(self) -> Iterator[bytes]:
-        """Yield all further output, in constant memory."""
+        """Yield the rest of the script's output, piece by piece, without collecting it in memory."""
         session, arrived = self._session, self._arrived
         with self._translate_errors():
             session.reset_silence_timer()

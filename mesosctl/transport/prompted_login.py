@@ -1,4 +1,4 @@
-"""Retries a refused SSH login with what the operator types: first the passphrases of keys, then a password.
+"""Retries a refused SSH login, after asking the operator for the passphrases of keys and then for a password.
 
 `ssh.py` opens its connections through `log_in`. Each attempt gets a new connection, because sshd would not wait long
 enough for the operator to type (LoginGraceTime).
@@ -46,6 +46,7 @@ def log_in(
     # If a server has accepted a login earlier in this command and now refuses, it is probably rebooting. Do not ask the
     # operator then, because a prompt would only stall the run.
     may_ask = user_at_host not in prompts.logged_in
+    # `try_login` stores the successful connection in `opened`, and each failure in `refusals`.
     opened: list[Opened] = []
     refusals: list[LoginRefused] = []
 
@@ -73,6 +74,7 @@ def log_in(
     if try_login(known_password):
         return opened[0]
     if known_password and may_ask:
+        # This host has refused the known password, so never send that password here again.
         prompts.reject(question, user_at_host)
 
     # Then ask for the passphrases of encrypted keys. Skip that if the operator typed a password at the start of the

@@ -2,9 +2,8 @@
 
 Accounts may live in a directory such as LDAP, which locks an account after a few wrong passwords. A typo must therefore
 not be sent to many hosts. So a new answer is tried on only one host at a time, while the other hosts wait. Once a host
-has accepted the answer, it is tried on the others. A host that rejects an answer is not sent that answer again.
-
-A question is *open* until a host accepts an answer, or until `MAX_ATTEMPTS` answers have failed.
+has accepted the answer, the answer is tried on the other hosts. A host that rejects an answer is not sent that answer
+again.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class Reply(Enum):
 
 
 class _Answers:
-    """The answers to one question, and how they have fared on the hosts."""
+    """The state of one question: its answers so far, and which hosts have accepted or rejected them."""
 
     def __init__(self, untried: str) -> None:
         self.turn = threading.Lock()
@@ -109,8 +108,8 @@ class Prompts:
     ) -> Reply:
         """Find an answer that works on a host, asking the operator if no host has accepted an answer yet.
 
-        `works` tries one answer on the host. A `guess` is tried before the operator is asked. If `prompt` is None, the
-        operator is not asked at all.
+        `works` is a function that tries one answer on the host, and returns whether the host accepted it. A `guess` is
+        tried before the operator is asked. If `prompt` is None, the operator is not asked at all.
         """
 
         def ask(preface: str) -> str:
@@ -136,9 +135,9 @@ class Prompts:
 
 
 def _try_new_answers(answers: _Answers, host: str, works: Callable[[str], bool], ask: Callable[[str], str]) -> Reply:
-    """Try answers to an open question on one host, until one works or there are no more.
+    """Try new answers on one host, until an answer works, the operator gives up, or `MAX_ATTEMPTS` is reached.
 
-    The caller holds `answers.turn`, so no other host tries at the same time.
+    The caller holds the lock `answers.turn`, so no other host tries at the same time.
     """
     rejected = ""
     while answers.attempts < MAX_ATTEMPTS:

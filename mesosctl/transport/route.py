@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 OWN_HOST_KEY_FOLDER = Path("/etc/ssh")
 SSH_PORT = 22
 _CAUSES_FIXED_BY_PROMPT = ("authentication", "passphrase")
-"""The values of `TransportError.cause` for which a typed password or passphrase may help."""
+"""The values of `TransportError.cause` that a typed password or passphrase may fix."""
 
 
 class Way(Enum):
@@ -38,14 +38,15 @@ class Way(Enum):
 
     DIRECT = auto()
     TUNNEL_FIRST = auto()
-    """Try an SSH tunnel, and fall back on a direct connection. Some users have no SSH login, or may not forward
-    ports.
+    """Try an SSH tunnel, and fall back on a direct connection.
+
+    The tunnel may fail because some users have no SSH login, or may not forward ports.
     """
     TUNNEL = auto()
 
 
 class Routes:
-    """Opens connections to the hosts of a cluster, and remembers how each one is reached.
+    """Opens connections to the hosts of a cluster, and remembers how each host is reached.
 
     With `via_ssh`, all connections are tunnels. All threads share one instance.
     """
@@ -58,7 +59,7 @@ class Routes:
         self._always_tunnels = via_ssh or any(host.ssh.address for host in cluster.hosts)
         self._ways: dict[str, Way] = {}
         self._way_after_failed_tunnel: Way | None = None
-        """Replaces TUNNEL_FIRST once a tunnel has failed, so that a command does not repeat a failing login."""
+        """The way to use instead of TUNNEL_FIRST once a tunnel has failed, so that a failing login is not repeated."""
         self._forwarders: dict[bool, Forwarder] = {}
         """The objects that open tunnels. The key says whether the forwarder may prompt for passwords."""
         self._lock = threading.Lock()
@@ -137,7 +138,7 @@ class Routes:
 
         `may_ask` allows the forwarder to prompt for passwords.
         """
-        # Imported here, because importing Paramiko takes longer than many commands do.
+        # Imported late, because `tunnel` imports Paramiko. That import alone takes longer than many whole commands.
         from mesosctl.transport.tunnel import Forwarder
 
         with self._lock:
@@ -149,13 +150,13 @@ class Routes:
         """Return the inventory's host with this name or address, or else a substitute host.
 
         The cluster may report an address that the inventory does not know. Such an address is reached in the same way
-        as the substitute, which is the first Marathon host, the first master, or the first host of all.
+        as the substitute. The substitute is the first Marathon host, or else the first master, or else the first host.
         """
         servers = self._cluster.with_role(Role.MARATHON) or self._cluster.with_role(Role.MASTER) or self._cluster.hosts
         return find_cluster_host(self._cluster, address) or servers[0]
 
     def _find_ssh_server(self, host: Host) -> tuple[str, int] | None:
-        """Return the address and port to which SSH connects, or None if a bastion or a ProxyCommand is in between."""
+        """Return the address and port that SSH connects to, or None if a bastion or a ProxyCommand is in between."""
         try:
             endpoint = self._endpoints.resolve(host)
         # ~/.ssh/config is faulty. Use only the inventory's settings, because the connection may not need SSH at all.
@@ -165,10 +166,10 @@ class Routes:
         return None if endpoint.jump or endpoint.proxy_command else (endpoint.address, endpoint.port)
 
     def _is_this_machine(self, host: Host) -> bool:
-        """Return whether a host is the machine on which mesosctl runs.
+        """Return whether a host is the machine that runs mesosctl.
 
-        That requires SSH to reach the host at a loopback address. A local port other than 22 is usually forwarded to
-        another machine. With such a port, the host must also have one of this machine's host keys.
+        SSH must reach the host at a loopback address. A local port other than 22 is usually forwarded to another
+        machine. So with such a port, the host must also have one of this machine's host keys.
         """
         server = self._find_ssh_server(host)
         if not server:

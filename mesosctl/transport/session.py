@@ -1,8 +1,8 @@
-"""Runs one remote command on one SSH channel (`CommandSession`), and tunes Paramiko for that (`SshProtocol`).
+"""Runs one remote command on one SSH channel (`CommandSession`), and adapts Paramiko's transport (`SshProtocol`).
 
-The calling thread transfers the command's input, its standard output and its standard error. It never waits for just
-one of these streams, because the command may be blocked on another, which would be a deadlock. A server that stays
-silent is pinged. After a minute of silence, the connection counts as lost.
+The calling thread transfers the command's input, its standard output and its standard error. The thread never waits for
+just one of these streams. The command could be blocked on another stream, and both sides would then wait forever. A
+server that stays silent is pinged. After a minute of silence, the connection counts as lost.
 
 `SshProtocol` configures Paramiko for many short sessions at once. This package relies on private parts of Paramiko, so
 pyproject.toml limits Paramiko's version. Those parts are `_send_user_message` and `_log` here; `_kex_info`,
@@ -39,8 +39,9 @@ class TimerlessPacketizer(Packetizer):
     """
 
     login_methods: tuple[str, ...] = ()
-    """The methods that the server listed when it last refused a login (RFC 4252, 5.1). Paramiko does not expose
-    them.
+    """The methods that the server listed when it last refused a login (RFC 4252, 5.1).
+
+    Paramiko does not expose this list.
     """
 
     def read_message(self) -> tuple[int, Message]:
@@ -112,7 +113,9 @@ class SshProtocol(NegotiatingTransport):
         return tuple(filter(None, self.packetizer.login_methods))
 
     def _order_algorithms(self, key_types: list[str]) -> None:
-        """Put the stored types of host keys, and the fastest ciphers, first in the negotiation."""
+        """Reorder the algorithms for the negotiation: the host key types in `key_types` and the fastest ciphers
+        first.
+        """
         options = self.get_security_options()
         stored_types: list[str] = []
         for key_type in key_types:
@@ -120,8 +123,8 @@ class SshProtocol(NegotiatingTransport):
         preferred_types = [name for name in stored_types if name in options.key_types]
         options.key_types = [*preferred_types, *(name for name in options.key_types if name not in preferred_types)]
 
-        # GCM ciphers are fastest, because they need no separate MAC. Paramiko compares separate MACs byte by byte in
-        # Python.
+        # GCM ciphers are fastest, because they need no separate MAC. A separate MAC is slow, since Paramiko compares it
+        # byte by byte in Python.
         options.ciphers = sorted(options.ciphers, key=lambda name: "gcm" not in name)
 
     def _log(self, level: int, msg: Any, *args: Any) -> None:
@@ -170,7 +173,7 @@ WAIT_AFTER_EXIT_SECONDS = 1.0
 The stream may never end, because a daemon that the command has started can keep it open.
 """
 SEND_TIMEOUT_SECONDS = 0.25
-"""The seconds for which sending may block before the outputs are read again."""
+"""How many seconds a send may block before the command's output is read again."""
 MAX_ERROR_BYTES = 4096
 
 
@@ -256,8 +259,9 @@ class CommandSession:
         self._errors = b""
 
     def resume(self, deadline: float) -> None:
-        """Prepare an idle session for new work, with a new deadline. The idle time does not count as silence of the
-        server.
+        """Prepare an idle session for new work, with a new deadline.
+
+        The idle time does not count as silence of the server.
         """
         self.deadline = deadline
         self.reset_silence_timer()
@@ -290,8 +294,8 @@ class CommandSession:
                     return False
                 raise
 
-            # The command may be blocked on writing its output. It reads more input only after that output has been
-            # taken.
+            # Nothing could be sent. The command may be blocked on writing its output, and would read more input only
+            # after we have read that output.
             if sent == 0 and not has_reader:
                 self.read_available_output()
                 self._check_alive()

@@ -1,11 +1,11 @@
 """Runs sh programs as root in an SSH session, and reuses the session for further programs where possible.
 
-A new session makes the host start a login shell and sudo, which takes longer than most programs do. So root's shell
+A new session makes the host start a login shell and sudo, which takes longer than most programs run. So root's shell
 stays open in a loop, and starts a new `sh` for each program. The programs share nothing but the login.
 
-Each `sh` reads its program from the session's standard input. A program is sent only after the previous one has ended,
-because the previous `sh` would otherwise read ahead and swallow it. A failed program ends the session, because part of
-its text may be left unread.
+Each `sh` reads its program from the session's standard input. A program is sent only after the previous program has
+ended, because the previous `sh` would otherwise read ahead and swallow the new text. A failed program ends the session,
+because part of its text may be left unread.
 
 Two random lines frame a program's output. The "greeting" is printed just before the program starts, and separates the
 program's output from anything that the login has printed. The "marker" is printed after the program has succeeded.
@@ -21,11 +21,12 @@ from mesosctl.transport.session import CommandSession, DeadlineExceeded, LineSpl
 from mesosctl.transport.sudo import Greeting
 
 SINGLE_PROGRAM_COMMAND = "exec sh -s"
-"""The command of a session that runs a single program. That program ends when the session's input ends."""
+"""The command of a session that runs a single program. The program ends when the session's input ends."""
 PROGRAM_LOOP_COMMAND = 'while read -r marker; do sh -s || exit; echo "$marker"; done'
 """The command of a reusable session.
 
-It reads a marker line before each program, and echoes that line when the program has succeeded.
+For each program, the loop reads a marker line from its input, and then runs the program with `sh -s`. If the program
+succeeds, the loop prints the marker. Otherwise the loop exits.
 """
 START_TIMEOUT_SECONDS = 10.0
 """The seconds to wait for a program to start, before the session's input is closed.
@@ -55,6 +56,7 @@ class ProgramRun:
         self._on_line = on_line
         self._marker = f"# {secrets.token_hex(8)}"
         self._lines = LineSplitter(self._handle_line)
+        # `Greeting` filters the output: it holds back everything up to the greeting, and passes on the rest.
         self._greeting = Greeting(self._lines.feed)
         self.feed = self._greeting.feed
         """The callback for the session's output. Whoever owns the session must pass all output to it."""
@@ -64,7 +66,7 @@ class ProgramRun:
 
     @property
     def has_begun(self) -> bool:
-        """Whether root's shell has reported that it is starting the program."""
+        """Whether the greeting has arrived, which shows that root's shell is starting the program."""
         return self._greeting.over
 
     @property
@@ -110,7 +112,7 @@ class ProgramRun:
             while not self.has_begun and session.wait():
                 pass
         except DeadlineExceeded:
-            # Only the session's own deadline is an error, not the shorter one that was set above.
+            # Only the session's original deadline is an error. Reaching the shorter start deadline just returns False.
             if session.deadline == original_deadline:
                 raise
         session.deadline = original_deadline

@@ -1,9 +1,10 @@
 """Provides the sockets under SSH connections: over TCP (`Connector`), or through a ProxyCommand (`ProxyCommandSocket`).
 
-`BufferedSocket` wraps one of these sockets, or a channel that a bastion forwards, before Paramiko gets it. On its own,
-Paramiko reads each packet in two or three small pieces, and wakes up every 0.1 s. `BufferedSocket` reduces that to one
-system call per burst and one wake-up per minute. The wrapper also gives up on a server that stays silent during login.
-Any thread can close the wrapper, which ends every blocked read and write at once.
+`BufferedSocket` wraps the connection before Paramiko gets it. The connection is one of these sockets, or a channel that
+a bastion forwards. Without the wrapper, Paramiko reads each packet in two or three small pieces, and wakes up every 0.1
+s. With the wrapper, a burst of data takes one system call, and an idle connection wakes up once a minute. The wrapper
+also gives up on a server that stays silent during login. Any thread can close the wrapper, which ends every blocked
+read and write at once.
 """
 
 from __future__ import annotations
@@ -26,11 +27,11 @@ from paramiko import SSHException
 from mesosctl.transport import TransportError
 
 READ_BYTES = 65536
-"""Bytes asked of the kernel in one read."""
+"""The most bytes that one read takes from the kernel."""
 IDLE_WAKEUP_SECONDS = 60.0
 """Seconds after which an idle reader wakes up once."""
 STALL_SECONDS = 60.0
-"""Seconds after which a peer that takes no data, or does not answer at all, counts as lost."""
+"""Seconds until a peer counts as lost, if it accepts no data or does not answer at all."""
 OPEN_FILES_LIMIT = 65536
 """The limit of open files that this process asks for, as far as the system allows."""
 QUICKACK: int = getattr(socket, "TCP_QUICKACK", 0)
@@ -71,7 +72,7 @@ class BufferedSocket:
         self.gave_up = False
         """Whether a read has timed out during the login."""
         self.heard = time.monotonic()
-        """When the last bytes arrived."""
+        """The `time.monotonic()` when the last bytes arrived."""
         stream.settimeout(patience)
 
     def lift_login_timeout(self) -> None:
@@ -134,8 +135,9 @@ class BufferedSocket:
 
 
 def hang_up(sock: socket.socket) -> None:
-    """Close a socket, and wake any threads that are blocked on it. That takes `shutdown`, because `close` wakes
-    nobody.
+    """Close a socket, and wake any threads that are blocked on it.
+
+    `close` alone would not wake those threads, so `shutdown` is called first.
     """
     with contextlib.suppress(OSError):  # not connected yet, or the peer was quicker
         sock.shutdown(socket.SHUT_RDWR)
@@ -148,8 +150,8 @@ class Connector:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._dialling: set[socket.socket] = set()
-        # Raise the limit of open files, which is usually 1,024. A connection to each host stays open for the whole
-        # command.
+        # A connection to each host stays open for the whole command, so the usual limit of 1,024 open files may be too
+        # low. Raise the limit.
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES_LIMIT)), hard))
