@@ -44,9 +44,9 @@ LIMITED_FIELDS: dict[InputLimit, str] = {
     TASKS: "Offer.Operation.Launch.task_infos TaskGroupInfo.tasks",
     OFFER_CONSTRAINTS: "OfferConstraints.RoleConstraints.Group.attribute_constraints",
 }
-"""The fields to which each limit applies, as `Message.field` separated by spaces.
+"""The fields to which each limit applies. Each value is a space-separated list of names like `Message.field`.
 
-The unit of a limit says whether it restricts the number of entries in a list or the length of each string.
+A limit's `unit` says whether the limit restricts the number of entries in a list, or the length of each string.
 """
 _LIMITS_PER_CALL = (TASKS, OFFER_CONSTRAINTS)
 """The limits that apply to a whole call. For example, the tasks of all launches in one call are added up.
@@ -81,7 +81,9 @@ class _CallCheck:
                 self._check_value(value, field)
 
     def _check_value(self, value: object, field: _FieldLimits) -> None:
-        """Check the value of a field, or one of its entries, and everything nested in it."""
+        """Check a value and everything nested in it. `value` is the content of `field`, or one entry of that
+        content.
+        """
         if type(value) is str:
             self._require_within_limit(field.text, len(value), field)
         elif isinstance(value, msgspec.Struct):
@@ -95,8 +97,8 @@ class _CallCheck:
     def _count_entries(self, limit: InputLimit, entries: int) -> int:
         """Return the number to compare with `limit`, for a list with this many `entries`.
 
-        Usually this is just `entries`. For a limit in `_LIMITS_PER_CALL`, it is the call's running total, including
-        this list.
+        Usually the number is just `entries`. For a limit in `_LIMITS_PER_CALL`, the number is the call's running total,
+        including this list.
         """
         if limit not in _LIMITS_PER_CALL:
             return entries

@@ -12,7 +12,10 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 
 _TYPES_WITHOUT_PAYLOAD = frozenset({Call.Type.TEARDOWN, Call.Type.REVIVE, Call.Type.SUPPRESS})
-"""The types of calls that need no payload. Every other call must set the field that is named after its type."""
+"""The types of calls that need no arguments.
+
+Every other call must have its arguments, the "payload", in the field that is named after its type: `kill` for KILL.
+"""
 _UUID_BYTES = 16
 
 
@@ -25,7 +28,7 @@ def validate_call(call: Call) -> str | None:
         return "Expecting 'type' to be present"
 
     payload_field = call.type.value.lower()
-    # A new framework has no id yet, so SUBSCRIBE is the only call that may come without one.
+    # A new framework has no id yet, so SUBSCRIBE is the only call that may come without a framework id.
     if call.type is Call.Type.SUBSCRIBE:
         if call.subscribe is None:
             return "Expecting 'subscribe' to be present"
@@ -48,9 +51,9 @@ def validate_call(call: Call) -> str | None:
 
 
 def fill_in_principal(call: Call, principal: str | None) -> Call:
-    """Return the call with the authenticated principal filled in, if its FrameworkInfo has none.
+    """Return the call with the authenticated principal filled into its FrameworkInfo, if that names no principal.
 
-    `principal` is None if authentication is off. Raises Refusal (400) if the FrameworkInfo has a different principal.
+    `principal` is None if authentication is off. Raises Refusal (400) if the FrameworkInfo names a different principal.
     """
     if principal is None:
         return call

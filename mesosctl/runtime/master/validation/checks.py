@@ -1,9 +1,10 @@
 """Validates the checks that a framework attaches to a task, before the master launches the task.
 
-A task can have a *health check*, and a general *check*, whose result is only reported to the framework.
+A task can have two kinds of checks. A *health check* can get the task killed. The result of a general *check* is only
+reported to the framework.
 
-Each function returns a message that describes the first problem, or None if there is none. The messages and their order
-are the same as in Mesos (src/common/validation.cpp).
+Each function returns a message that describes the first problem, or None if there is no problem. The messages and their
+order are the same as in Apache Mesos (src/common/validation.cpp).
 """
 
 from __future__ import annotations
@@ -42,8 +43,9 @@ def validate_health_check(check: HealthCheck) -> Problem:
 
 
 def _validate_type_field(check: CheckInfo | HealthCheck, label: str) -> Problem:
-    """Require the field that belongs to the check's type, such as `http` for HTTP. `label` names the check in
-    errors.
+    """Require the field that belongs to the check's type, such as `http` for HTTP.
+
+    `label` describes the check in the error message.
     """
     name = str(check.type).lower()
     return f"Expecting '{name}' to be set for {label}" if getattr(check, name) is None else None

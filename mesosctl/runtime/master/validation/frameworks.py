@@ -79,12 +79,16 @@ def validate_framework_update(old: FrameworkInfo, new: FrameworkInfo) -> str | N
 
 
 def get_framework_roles(info: FrameworkInfo) -> tuple[str, ...]:
-    """Return a framework's roles: `roles` if it has the MULTI_ROLE capability, else its single `role` or "*"."""
+    """Return a framework's roles.
+
+    A framework with the MULTI_ROLE capability lists them in `roles`. Any other framework has the single role in `role`,
+    which defaults to "*".
+    """
     return info.roles if _is_multi_role(info) else (info.role or "*",)
 
 
 def has_unknown_role(framework: Framework, roles: Iterable[str]) -> bool:
-    """Return whether any of the roles in a REVIVE or SUPPRESS call is invalid, or is not one of the framework's."""
+    """Return whether any of the roles in a REVIVE or SUPPRESS call is invalid, or is not a role of the framework."""
     return any(_validate_role(role) or role not in framework.roles for role in roles)
 
 

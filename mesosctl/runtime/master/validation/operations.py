@@ -24,8 +24,8 @@ Problem = str | None
 def validate_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], framework: Framework) -> str | None:
     """Return why the framework cannot accept the offers with these ids together, or None.
 
-    `offers` has all of the master's outstanding offers. The ids must be distinct. Their offers must be outstanding,
-    made to this framework, and all for one role and one agent.
+    `offers` has all of the master's outstanding offers. The ids must be distinct, and each must name an outstanding
+    offer to this framework. All the named offers must be for the same role and the same agent.
     """
     seen: set[str] = set()
     for offer_id in ids:
@@ -86,10 +86,10 @@ def validate_operation(operation: Offer.Operation, framework: Framework | None, 
 
 
 def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> Problem:
-    """Validate a RESERVE. It creates dynamic reservations, or replaces the existing reservations listed in `source`.
+    """Validate a RESERVE, which creates dynamic reservations, or replaces the reservations listed in its `source`.
 
-    A framework may reserve resources only for the role that they were offered to, and the framework must have that
-    role. An operator (`framework` is None) may reserve only resources that are not allocated to any role.
+    A framework may reserve resources only for the role to which they were offered ("allocated"), and the framework must
+    have that role. An operator (`framework` is None) may reserve only resources that are not allocated to any role.
     """
     source, target = Resources.from_messages(reserve.source), Resources.from_messages(reserve.resources)
     if source and source.to_unreserved() != target.to_unreserved():
@@ -155,9 +155,9 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
             return f"Persistence ID '{persistence_id}' is not unique"
         taken_keys.add((role, persistence_id))
 
-        # The id and the role become directory names, which limits their length. This is not checked in
-        # `_validate_volumes`, because DESTROY uses that too. An older version of this master may have accepted a longer
-        # name, and that volume must remain destroyable.
+        # The id and the role become directory names, which limits their length. This check must not move into
+        # `_validate_volumes`, which also validates DESTROY. An older release of this master may have accepted a longer
+        # name, and it must remain possible to destroy that volume.
         for name in (persistence_id, role):
             if len(name.encode()) > _MAX_FILE_NAME_BYTES:
                 return f"'{name[:32]}...' names a directory, so it may have at most {_MAX_FILE_NAME_BYTES} bytes"
@@ -199,8 +199,8 @@ def _validate_grow(grow: Offer.Operation.GrowVolume) -> Problem:
     if grow.volume.shared:
         return "Growing a shared persistent volume is not supported"
 
-    # Check that the addition matches the volume, by adding the two. They merge into a single item only if they are the
-    # same kind of disk, with the same reservation.
+    # Check that the added disk space matches the volume's disk, by adding the two. The sum is a single item only if
+    # both are the same kind of disk, with the same reservation.
     grown_disk = Resources.from_messages([grow.volume]).without_volumes() + Resources.from_messages([grow.addition])
     if len(grown_disk.items()) != 1:
         return "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields"

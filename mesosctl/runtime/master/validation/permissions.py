@@ -35,8 +35,8 @@ def list_required_permissions(operation: Offer.Operation) -> Iterator[tuple[str,
     """
     match operation.type:
         case _Type.RESERVE if operation.reserve:
-            # A RESERVE with a `source` replaces the reservations in it. So the caller must also be allowed to unreserve
-            # them.
+            # `source` lists existing reservations that this RESERVE replaces. So the caller must also be allowed to
+            # unreserve those reservations.
             for resource in operation.reserve.source:
                 if resource.reservations or resource.reservation:
                     yield "unreserve_resources", _get_reservation_principal(resource)
@@ -60,7 +60,7 @@ def list_required_permissions(operation: Offer.Operation) -> Iterator[tuple[str,
 def collect_reserved_roles(resources: Iterable[Resource]) -> set[str]:
     """Return the roles for which `resources` are reserved.
 
-    For the resources that an agent declares when it registers, these are the roles of its static reservations.
+    The master uses this to find the roles of the static reservations of an agent that registers.
     """
     return {_get_reserved_role(resource) for resource in resources} - {"*"}
 
@@ -100,7 +100,10 @@ def validate_creator(operation: Offer.Operation, principal: str | None) -> str |
 
 
 def _get_reserved_role(resource: Resource) -> str:
-    """Return the role of a resource's last, most specific reservation, or "*" if it is unreserved."""
+    """Return the role for which a resource is reserved, or "*" if it is unreserved.
+
+    Reservations can be stacked, as for `eng` and then `eng/web`. The last one counts.
+    """
     return (resource.reservations[-1].role if resource.reservations else resource.role) or "*"
 
 

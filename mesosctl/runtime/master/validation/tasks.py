@@ -25,7 +25,8 @@ _MIN_EXECUTOR_MEM_MB = 32.0
 _MAX_VARIABLE_BYTES = 128 * 1024 - 2
 """The limit on the combined size of an environment variable's name and value.
 
-Linux does not start a program that has a longer variable. The limit is MAX_ARG_STRLEN, minus the `=` and the final NUL.
+Linux does not start a program that has a longer variable. The limit is the kernel's MAX_ARG_STRLEN, minus two bytes for
+the `=` and the final NUL.
 """
 
 Problem = str | None
@@ -34,8 +35,8 @@ Problem = str | None
 def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, offered: Resources) -> Problem:
     """Return what is wrong with a task in a LAUNCH operation, or None.
 
-    The task must have either a command or a custom executor, and must fit into `offered` together with that executor.
-    The caller must have set `allocation_info` on the task's resources.
+    The task must have either a command or a custom executor. The task and its executor together must fit into
+    `offered`. The caller must already have set the offer's role in the `allocation_info` of the task's resources.
     """
     if problem := _validate_common_fields(task, framework, agent):
         return problem
@@ -62,7 +63,7 @@ def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, 
     if linux and not linux.share_cgroups:
         return "Only tasks in a task group may have 'share_cgroups' set to 'false'"
     # A custom executor decides for itself which fields of a task it supports. For the built-in executor, the supported
-    # fields depend on the task's "place": on the host, or in Docker.
+    # fields depend on where the task runs, which `place_of` tells: directly on the host, or in Docker.
     return None if executor else describe_unsupported_field(task, place_of(task.container), "TaskInfo")
 
 
@@ -168,9 +169,10 @@ def _validate_durations(task: TaskInfo) -> Problem:
 
 
 def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> Problem:
-    """Require valid resources that are allocated to one role, and that do not mix revocable and non-revocable.
+    """Require valid resources that are all allocated to one role.
 
-    `owner` is "Task" or "Executor" for the messages, and `lowercase_owner` is the same word in lower case.
+    No resource name, such as `cpus`, may appear both as revocable and as non-revocable. `owner` is "Task" or "Executor"
+    for the messages, and `lowercase_owner` is the same word in lower case.
     """
     try:
         resources_of(resources)
@@ -197,7 +199,10 @@ def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_o
 
 
 def _validate_command(command: CommandInfo | None) -> Problem:
-    """Validate the environment variables of a command. Each needs either a value or a secret, as its type says."""
+    """Validate the environment variables of a command.
+
+    A variable of the type SECRET must have a secret and no value. Any other variable must have a value and no secret.
+    """
     variables = command.environment.variables if command and command.environment else ()
     for variable in variables:
         if variable.type is Environment.Variable.Type.UNKNOWN:
@@ -217,9 +222,10 @@ def _validate_command(command: CommandInfo | None) -> Problem:
 
 
 def _validate_variable(variable: Environment.Variable) -> Problem:
-    """Return why no program can be started with this environment variable, or None.
+    """Return why Linux could not start a program with this environment variable, or None.
 
-    The result is the end of a sentence about the variable. It never contains the value, which may be a secret.
+    The result completes a sentence that begins with the variable's name. The result never contains the value, which may
+    be a secret.
     """
     if not variable.name or "=" in variable.name or "\0" in variable.name:
         return "has a name that is empty or contains '=' or a NUL character"
@@ -246,8 +252,9 @@ def _validate_secret(secret: Secret | None) -> Problem:
 
 
 def _validate_container(container: ContainerInfo | None) -> Problem:
-    """Validate a container: a Docker container or image needs its `docker` field, and a secret volume needs a
-    secret.
+    """Validate a container.
+
+    A Docker container or a Docker image needs its `docker` field. A volume of the type SECRET needs a secret.
     """
     if container and container.type is ContainerInfo.Type.DOCKER and container.docker is None:
         return "DockerInfo 'docker' is not set for DOCKER typed ContainerInfo"
@@ -268,10 +275,11 @@ def _supports_limits(agent: RegisteredAgent) -> bool:
 
 
 def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> Problem:
-    """Reject a task with secret environment variables if the agent is too old to pass them on.
+    """Reject a task with secret environment variables if the agent is too old to support them.
 
-    Such an agent would start the task without the variables. No capability announces support for secrets. So the
-    capability for resource limits is tested instead: an agent without that capability counts as too old.
+    Such an agent would start the task without the variables. Agents have no capability that announces support for
+    secrets. So the capability for resource limits stands in for it: an agent that lacks this capability counts as too
+    old.
     """
     if _supports_limits(agent):
         return None
@@ -283,7 +291,7 @@ def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> 
 
 
 def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
-    """Validate a task's resource limits, which say how far it may exceed the CPUs and memory that it requests."""
+    """Validate a task's resource limits, which let the task use more CPUs and memory than it has requested."""
     if not task.limits:
         return None
     if not _supports_limits(agent):
@@ -292,7 +300,7 @@ def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
         return "Only cpus and mem may be included in a task's resource limits"
 
     resources = resources_of(task.resources)
-    # The messages are copied from Mesos, which writes "cpu" in one and "CPU" in the other.
+    # The messages are copied from Apache Mesos, which writes "cpu" in one message and "CPU" in the other.
     for name, word_if_low, word_if_missing in (("cpus", "cpu", "CPU"), ("mem", "memory", "memory")):
         limit = task.limits.get(name)
         if limit is None:
@@ -355,7 +363,8 @@ def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: Regi
 def _validate_group_member(task: TaskInfo) -> Problem:
     """Apply the additional rules for a task in a task group.
 
-    The task cannot use Docker. It may have resource limits only if it does not share the group's cgroups.
+    The task cannot use Docker. The task may have resource limits only if it has its own cgroups, instead of sharing the
+    group's.
     """
     if task.container and task.container.type is ContainerInfo.Type.DOCKER:
         return "Docker ContainerInfo is not supported on the task"

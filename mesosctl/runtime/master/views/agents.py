@@ -37,6 +37,7 @@ def make_agent_view(agent: RegisteredAgent) -> Json:
         "reserved_resources": reservations_view(agent.total),
         "unreserved_resources": summarize_resources(agent.total.select_unreserved()),
         "active": agent.active,
+        # An agent has a `restriction` while an operator has deactivated or drained it.
         "deactivated": agent.restriction is not None,
         "version": agent.version,
         "capabilities": [capability.type for capability in agent.capabilities if capability.type],
@@ -50,8 +51,9 @@ def make_agent_view(agent: RegisteredAgent) -> Json:
 
 
 def make_recovered_agent_view(agent: RegisteredAgent) -> Json:
-    """Return the short entry for an agent that an earlier master stored, and that has not reconnected to this
-    master.
+    """Return the short entry for a "recovered" agent.
+
+    Such an agent was stored by an earlier leading master, and has not reconnected to this master yet.
     """
     shown_keys = ("domain", "id", "hostname", "port", "attributes")
     return {name: value for name, value in make_agent_view(agent).items() if name in shown_keys}

@@ -16,7 +16,7 @@ Json = dict[str, Any]
 
 
 def make_framework_summary(framework: Framework) -> Json:
-    """Return a framework's entry in `/state-summary`. The caller adds the counts of its tasks."""
+    """Return a framework's entry in `/state-summary`, except for the counts of tasks, which the caller adds."""
     info = framework.info
     view: Json = {
         "id": framework.id,
@@ -43,8 +43,8 @@ def make_framework_view(framework: Framework, make_list: ListMaker = map_at_once
     """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
 
     `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
-    list immediately. A caller can pass the lazy list class of `http/pieces.py` instead, so that the entries are built
-    only while the response is encoded.
+    list immediately. A caller can pass `LazyList` instead, which builds the entries only while the response is being
+    encoded.
     """
     info = framework.info
     view = make_framework_summary(framework)

@@ -1,8 +1,8 @@
 """Computes the metrics that the master serves at `/metrics/snapshot`.
 
-The metrics have the same names as in Apache Mesos (see docs/monitoring.md), because dashboards and alerts rely on them.
-`collect_metrics` is the entry point. Most of the other functions yield one group of metrics as (name, value) pairs.
-Resources are "held" if frameworks use them or are currently offered them.
+Dashboards and alerts rely on the names of the metrics, so the names are the same as in Apache Mesos (see its
+docs/monitoring.md). `collect_metrics` is the entry point. Most of the other functions yield one group of metrics as
+(name, value) pairs. Resources are "held" if they are in use by frameworks or currently offered to frameworks.
 """
 
 from __future__ import annotations
@@ -80,9 +80,9 @@ _KNOWN_COUNTERS = (
     *(f"operations/{kind}/{state}" for kind in _OPERATIONS for state in _OPERATION_STATES),
     *(state.lower().replace("task_", "tasks_") for state in TERMINAL),
 )
-"""The counters that are reported from the start, with a value of zero.
+"""The counters that are reported even before anything has been counted, with a value of zero.
 
-Counters for things that this master does not have, such as event queues, always stay zero.
+Some count things that only Apache Mesos has, such as event queues. Those counters always stay zero.
 """
 _MESSAGE_NAME_BY_CALL = {
     Call.Type.ACKNOWLEDGE: "status_update_acknowledgement",
@@ -116,8 +116,8 @@ _ACTIVE_STATES = tuple(state for state in TaskState if state not in TERMINAL and
 async def collect_metrics(state: State) -> dict[str, float]:
     """Return the values of all the master's metrics by name.
 
-    The work is done in small steps ("turns"), and other requests are served between the steps. So the metrics of a
-    large cluster do not delay those requests.
+    In a large cluster this is much work, which must not delay other requests. So `map_in_turns` and `run_in_turn` do
+    the work in small steps, and other requests are served between the steps.
     """
     frameworks = tuple(state.frameworks.values())
     task_counts = {framework.id: Counter[TaskState]() for framework in frameworks}
@@ -224,7 +224,8 @@ def _collect_resource_metrics(total: Resources, used: Resources, held: Resources
     `held` is what frameworks use plus what they are currently offered.
     """
     for name in _SCALARS:
-        # Non-revocable resources have the plain names, such as `cpus_total`, and revocable ones have a suffix.
+        # Non-revocable resources have plain names such as `cpus_total`. Revocable resources have names such as
+        # `cpus_revocable_total`.
         for suffix, in_cluster, in_use in (
             ("", total.filter(lambda kind: not kind.revocable), used.filter(lambda kind: not kind.revocable)),
             ("_revocable", total.revocable(), used.revocable()),
@@ -241,7 +242,7 @@ def _collect_resource_metrics(total: Resources, used: Resources, held: Resources
 
 
 def _collect_role_metrics(state: State, total: Resources, held: Resources) -> Iterator[tuple[str, float]]:
-    """Yield each role's dominant share, and each quota together with how much of it is offered or in use.
+    """Yield each role's dominant share, and each quota together with the amount that the role holds.
 
     For each resource, a role and its subroles hold some fraction of the cluster's total. The largest of these fractions
     is the role's dominant share.
@@ -265,7 +266,7 @@ def _collect_role_metrics(state: State, total: Resources, held: Resources) -> It
 
 
 def _collect_internal_metrics(state: State) -> Iterator[tuple[str, float]]:
-    """Yield the queue lengths, timings and other metrics of the master's allocator and registrar."""
+    """Yield the queue lengths, timings and other metrics of the allocator and of the registrar, which stores state."""
     timings = state.timings
     yield "allocator/event_queue_dispatches", 0  # there is no queue
     yield "allocator/mesos/event_queue_dispatches", 0

@@ -44,7 +44,7 @@ def make_state_view(
     `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
 
     `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
-    list immediately. With a lazy list class from `http/pieces.py`, the entries are built only while the response is
+    list immediately. A caller can pass `LazyList` instead, which builds the entries only while the response is being
     encoded.
     """
     info = state.options.info
@@ -95,7 +95,8 @@ async def make_summary_view(state: State) -> Json:
 
     frameworks = tuple(state.frameworks.values())
     tasks = (chain(owner.tasks.values(), owner.unreachable.values(), owner.completed) for owner in frameworks)
-    # Copy the tasks in one step, because they can change between the steps ("turns") of the counting.
+    # First copy the list of tasks in a single step, because tasks can be added or removed between the steps of the
+    # counting.
     all_tasks = await run_in_turn(lambda: tuple(chain.from_iterable(tasks)))
     await map_in_turns(count_task, all_tasks)
 
@@ -121,10 +122,10 @@ class _TaskTally:
     def __init__(self) -> None:
         self.states = dict.fromkeys(TaskState, 0)
         self.others: dict[str, None] = {}
-        """An ordered set of related ids.
+        """The ids at the other end of the counted tasks, as an ordered set.
 
-        An agent's tally has the ids of the frameworks with tasks on the agent. A framework's tally has the ids of the
-        agents that its tasks are on.
+        An agent's tally has the ids of the frameworks that have tasks on the agent. A framework's tally has the ids of
+        the agents on which the framework has tasks.
         """
 
     def to_json(self) -> Json:

@@ -1,8 +1,8 @@
 """Lists the roles that a master knows, with their resources, for `/roles`, the operator API and the metrics.
 
-A role is known if a framework subscribes to it, if resources are reserved for it, or if it has a weight or a quota. A
-role "holds" the resources that its frameworks use or are currently offered. Roles form a hierarchy: `eng/web` is a
-subrole of `eng`.
+The known roles are the roles of the current frameworks, and the roles that have reserved resources, a weight or a
+quota. A role "holds" the resources that are in use by its frameworks or currently offered to them. Roles form a
+hierarchy: `eng/web` is a subrole of `eng`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _BATCH_SIZE = 100
 
 @dataclass(frozen=True)
 class RoleView:
-    """A role, with its weight, the frameworks that subscribe to it, and the resources that it holds."""
+    """A role with its weight, its frameworks, and the resources that it holds."""
 
     name: str
     weight: float
@@ -52,9 +52,9 @@ def list_known_roles(state: State) -> list[RoleView]:
 
 
 async def sum_in_batches(parts: Iterable[Resources]) -> Resources:
-    """Return the sum of `parts`, letting other asyncio tasks run in between.
+    """Return the sum of `parts`, computed in small steps so that other asyncio tasks can run in between.
 
-    `parts` is copied first, so it may change while the sum is computed.
+    `parts` is copied first, so the original collection may change while the sum is computed.
     """
     partial_sums = await map_in_turns(Resources.total, batches(tuple(parts), _BATCH_SIZE))
     return Resources.total(partial_sums)

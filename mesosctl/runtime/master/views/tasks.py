@@ -81,8 +81,8 @@ async def select_tasks(
     # tasks must be merged.
     needs_all = end is None or min(offset, end) < 0
     needed_count = None if needs_all else end
-    # `merge` is lazy: it does its work while its result is read. `map_in_turns` is used only to read the result in
-    # small steps, so its function changes nothing.
+    # `merge` is lazy: the merging happens while its result is read. `map_in_turns` with an identity function reads that
+    # result in small steps.
     first_tasks = await map_in_turns(lambda task: task, islice(ordered, needed_count))
     return LazyList(make_task_view, first_tasks[offset:end])
 

@@ -1,8 +1,8 @@
 """Hides the frameworks, tasks and executors that a caller of the master's API is not authorized to see.
 
-The master's access control lists (ACLs) decide this by the Unix user that a framework, task or executor runs as. A
-`Permit` applies the ACLs to one caller. The read-only endpoints use `filter_state`, and the operator API's event stream
-uses `may_see_change`.
+The master's access control lists (ACLs) say which callers may see the frameworks, tasks and executors of each Unix
+user. A `Permit` applies the ACLs to one caller. The read-only endpoints use `filter_state`, and the operator API's
+event stream uses `may_see_change`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ _VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 def filter_state(state: State, permit: Permit) -> State:
     """Return a copy of the state with only what the caller may see, or the state itself if no ACL restricts viewing.
 
-    Read the copy immediately. It is shallow, so it would show only some of the later changes to the state.
+    Use the copy at once, and do not keep it. The copy is shallow, so some later changes to the state would show in it
+    and others would not.
     """
     acls = permit.acls
     # Permissive ACLs allow every action for which they have no rules.
