@@ -17,7 +17,7 @@ KINDS = {IdKind.PREFLIGHT: "check", IdKind.REFUSAL: "refusal", IdKind.MISTAKE: "
 """How the record names the kinds of declared ids. All others are causes."""
 CALLS = {"stage": ("Stage",)}
 """By kind of id: the classes and functions that take one as their first argument."""
-VARIABLES = {"status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS")}
+VARIABLES = {"status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS_BY_EXIT_CODE")}
 """By kind of id: the variables that are set to one, or to a table whose rows begin with one."""
 ENUMS = ("Status", "EnsembleVerdict", "Severity", "State", "Way")
 """Their values are the words for a status."""

@@ -46,7 +46,7 @@ class FakeHosts(dict):
         """Ctrl-C is pressed when this many programs have written."""
         self.check_results = []
         """What the preflight checks find."""
-        for name in ("SshTransport", "WithoutOperatorKey", "OnlyKey"):
+        for name in ("SshTransport", "TransportWithoutClusterKey", "SingleKeyTransport"):
             monkeypatch.setattr(ssh, name, lambda *_: Mock(connect=self._connect))
         monkeypatch.setattr(run, "gather", self._gather)
         monkeypatch.setattr(run, "HostProgram", self._program)
