@@ -1,8 +1,8 @@
 """Lists every setting of a cluster with its value and its origin, for `mesosctl validate --effective`.
 
-A value has one of four origins. The inventory sets it, or it comes from the *edition*, or it follows from other
-settings, or it is the built-in default. An edition is a numbered set of defaults, which the inventory selects with its
-key `defaults`. Secrets are never shown.
+A value may be set in the inventory, come from the *edition*, follow from other settings, or be the built-in default. An
+edition is a numbered set of defaults, which the inventory selects with its key `defaults`. An edition's default is
+"left out" if the cluster cannot support it. Secrets are never shown.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from mesosctl.support.frozen import frozen
 
 _HIDDEN = "***"
 _JSON_FLAGS = ("docker_config", "executor_environment_variables")
-"""Flags whose JSON values may have secrets anywhere inside, and which are therefore hidden entirely."""
+"""The flags that are always hidden entirely, because their JSON values may have secrets anywhere inside."""
 
 
 class Origin(StrEnum):
@@ -66,7 +66,7 @@ class EffectiveSetting:
 
 
 def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
-    """Return the cluster's settings in the order of the inventory's reference page, followed by each host's settings.
+    """Return the cluster's settings in the order of the inventory's documentation, followed by each host's settings.
 
     `lines` has the line number of each key that the inventory sets, by the key's path, such as `("mesos", "quorum")`.
     """
@@ -95,11 +95,10 @@ class _Listing:
     def list_settings_at(
         self, path: KeyPath, value: Any, default: Any, kind: object = None
     ) -> Iterator[EffectiveSetting]:
-        """Yield the setting at `path`. For a section, or a mapping such as `flags`, yield a setting for each of its
-        keys.
+        """Yield the setting at `path`, or a setting for each key inside it.
 
-        `default` is the key's built-in default. `kind` is the declared type of the value, which is a `Section` if the
-        value has keys of its own.
+        A value has keys inside it if it is a section, or a mapping such as `flags`. `kind` is the declared type of the
+        value, and is a `Section` for a section. `default` is the key's built-in default.
         """
         if isinstance(kind, Section) and value is not None:
             for name, key in kind.keys.items():
@@ -128,8 +127,8 @@ class _Listing:
             if line or name in ("user", "port", "sudo"):
                 yield self._make_setting(ssh_path, value, is_built_in=value == key.default, line=line)
 
-        # `host.origins` has the agent settings that are set specially for this host, such as ("zone",) or ("flags",
-        # "isolation"). It maps each to the path of the inventory key that sets it.
+        # `host.origins` is keyed by the agent settings that are set specially for this host, such as ("zone",) or
+        # ("flags", "isolation"). Each value is the path of the inventory key that sets that setting.
         for (name, *inner_keys), key_path in host.origins.items():
             value = getattr(host, name)[inner_keys[0]] if inner_keys else getattr(host, name)
             setting = self._make_setting((*path, name, *inner_keys), value, line=self._lines.get(key_path))
@@ -153,7 +152,8 @@ class _Listing:
         if line:
             return EffectiveSetting(key=key, value=shown_value, origin=Origin.INVENTORY, line=line)
         if key in origins.edition:
-            # The edition's default may apply to the cluster, but not to some hosts that cannot support it.
+            # The edition's default may apply to the cluster as a whole, and yet be left out on some hosts that cannot
+            # support it.
             hosts = [host for default in left_out for host in default.hosts]
             note = f"left out on {', '.join(hosts)}" if hosts else ""
             return EffectiveSetting(key=key, value=shown_value, origin=Origin.EDITION, note=note)

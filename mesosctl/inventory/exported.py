@@ -1,11 +1,11 @@
-"""Handles "exported" inventories, which a playbook generates from Ansible's variables so that mesosctl can read them.
+"""Handles "exported" inventories, which a playbook generates from Ansible's variables for mesosctl to read.
 
 Playbooks never read the exported file. So if a mesosctl command changes only that file, the next playbook would undo
 the change. This module recognizes an exported file, and tells the operator which changes to repeat in Ansible's
-inventory. There, the variable `mesosctl_cluster` has the cluster's settings.
+inventory. In Ansible's inventory, the variable `mesosctl_cluster` has the cluster's settings.
 
-The module also keeps a new export from dropping entries of `lost_hosts`. That key lists the addresses of former hosts,
-which the cluster must keep blocking.
+The module also keeps a new export from dropping entries of `lost_hosts`. That key lists the addresses of former hosts.
+The cluster must keep blocking those addresses.
 """
 
 from __future__ import annotations
@@ -39,7 +39,8 @@ def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
 def refuse_dropping_lost_hosts(path: Path, old_text: str, new_text: str) -> None:
     """Raise RefusedError if a new export lacks any address that the existing file has in `lost_hosts`.
 
-    With such an export, the next command would unblock those hosts.
+    `old_text` is the existing file, and `new_text` is the new export. If such an export were written, the next command
+    would unblock the dropped addresses.
     """
     kept = _read_lost_hosts(path, new_text)
     if dropped := [address for address in _read_lost_hosts(path, old_text) if address not in kept]:

@@ -3,9 +3,9 @@
 There are two kinds of entries in `host_settings`. An entry for one host is named after that host. An entry for a *set*
 of hosts may have any name, and lists its members under the key `hosts`.
 
-A host's settings come in three layers, and each layer overrides the previous one. First comes `mesos.agent`, which
-applies to all agents. Then come the sets that list the host. Last come the host's own entries, in `host_settings` and
-in the inventory's top-level mapping `hosts`.
+A host's settings come in three layers, and each layer overrides the layer before it. The first layer is `mesos.agent`,
+which applies to all agents. The second layer is the sets that list the host. The third layer is the host's own entries,
+in `host_settings` and in the inventory's top-level mapping `hosts`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _KEYS_FOR_ANY_ROLE = ("zone", "region")
 _CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acls|logins|jwt_secret_key")
 """Matches the flags for TLS and authentication.
 
-They cannot differ between agents, because masters, Marathon and mesosctl connect to all agents in the same way.
+These flags cannot differ between agents, because masters, Marathon and mesosctl connect to all agents in the same way.
 """
 
 Values = dict[str, Any]
@@ -65,7 +65,7 @@ _KEYS_WITHOUT_FIELD = (
         example="10.0.0.11",
     ),
 )
-"""The keys of an entry that are declared here, and not with the fields of `Host`."""
+"""The two keys of an entry that are declared here. All other keys are declared on the fields of `Host`."""
 ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_SHARED_KEYS.values()))
 HOST_SETTINGS = MapOf(
     Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),
@@ -105,7 +105,7 @@ def _collect_addresses(
 ) -> dict[str, str]:
     """Return the addresses that `host_settings` gives to hosts, by host name.
 
-    An address is reported and ignored if it is given to a whole set, or if another host already has it.
+    An address is reported as an error, and ignored, if it is given to a whole set or another host already has it.
     `by_name_or_address` has all hosts of the cluster.
     """
     addresses: dict[str, str] = {}
@@ -133,7 +133,7 @@ def _collect_addresses(
 def _with_address(host: Host, address: str) -> Host:
     """Return the host with `address` as the address at which the other hosts reach it.
 
-    SSH keeps using the address under which the inventory lists the host. That previous address is saved in
+    SSH must keep using the address under which the inventory lists the host. So that original address is saved in
     `place.entry`.
     """
     if address == host.address:
@@ -144,7 +144,9 @@ def _with_address(host: Host, address: str) -> Host:
 def _resolve_members(
     name: str, values: Values, by_name_or_address: Mapping[str, Host], reader: SettingsReader
 ) -> Iterator[Host]:
-    """Yield the hosts that the entry `name` of `host_settings` applies to, and report members that are not hosts."""
+    """Yield the hosts that the entry `name` of `host_settings` applies to. Report any member that is not a known
+    host.
+    """
     is_set = "hosts" in values
     for index, member in enumerate(values.get("hosts", (name,))):
         host_words = host_range.expand(member) if is_set else [member]
@@ -165,9 +167,9 @@ def _resolve_members(
 def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader: SettingsReader) -> Host:
     """Return the host with the settings of these layers.
 
-    A later layer overrides an earlier layer. Within a layer the order means nothing, so conflicting entries are
-    reported. The host's `origins` records which inventory key has set each setting, so that later errors can point to
-    that key.
+    A later layer overrides an earlier layer. Within a layer, no entry takes precedence, so conflicting entries are
+    reported as errors. `host.origins` of the result records the inventory key from which each setting came, so that
+    later errors can point to that key.
     """
     settings: Values = {}
     origins: dict[KeyPath, KeyPath] = {}
@@ -232,10 +234,10 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
 
 
 def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report masters that are in several regions, and masters that lack a region although they need one.
+    """Report masters that are in several regions, and masters that need a region but have none.
 
     Mesos offers an agent outside the masters' region only to frameworks that ask for such agents. So if the agents are
-    in several regions, the masters need a region too. Some distributions of Mesos can do without it.
+    in several regions, the masters must have a region too. Some distributions of Mesos do not need this.
     """
     # Each of the two mappings has one host for each region, so that a problem can point to that host's key.
     master_regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}

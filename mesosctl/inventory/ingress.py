@@ -26,7 +26,7 @@ def check_ingress_settings(cluster: DeclaredCluster, reader: SettingsReader) -> 
 
 def _check_prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
     """Report an ingress without Marathon, and settings that need a cluster with `secure: true`."""
-    # Problems with the role itself point to the `roles` of the first host that has it.
+    # A problem with the role itself is reported at the `roles` key of the first ingress host.
     roles_key = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
         reader.report_at_path(roles_key, "an ingress without Marathon: no host has the role marathon")
@@ -39,7 +39,11 @@ def _check_prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: Se
 
 
 def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
-    """Report ACME without consent to its terms, and warn if the ingress hosts exceed Let's Encrypt's rate limit."""
+    """Check the settings for ACME, the protocol for ordering certificates automatically.
+
+    It is an error if the operator has not accepted the ACME server's terms. There is a warning if so many ingress hosts
+    order certificates that they exceed Let's Encrypt's rate limit.
+    """
     if settings.acme and not settings.acme.accept_terms:
         message = "an ACME server issues certificates only if you agree to its terms of service"
         reader.report_at_path(("ingress", "acme", "accept_terms"), message, expected="true, or no ingress.acme")
@@ -52,9 +56,12 @@ def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> N
 
 
 def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
-    """Report the operator's own certificates if they are unusable, and warn if a chain lacks its issuer."""
+    """Report the operator's own certificate files if they are unusable, and warn if a file lacks the issuer's
+    certificate.
+    """
     for index, secret in enumerate(settings.certificates):
-        # The file has the private key, so it counts as a secret. Commands that need no secrets do not load it.
+        # The file has the private key, so it counts as a secret. A command that needs no secrets has not loaded the
+        # file, and cannot check it.
         if not reader.require_secrets or secret.value is None:
             continue
         path = ("ingress", "certificates", str(index))

@@ -2,9 +2,9 @@
 
 Each host is given as `[NAME=][USER@]ADDRESS[:PORT]`, which is parsed into a `HostEntry`. The hosts then get names and
 roles. The generated inventory lists the hosts, and selects the latest set of default settings with its key `defaults`.
-Other keys that most operators need (those marked `common`) are shown as comments.
+It also shows, as comments, the other keys that most operators need. Those keys have the attribute `common`.
 
-The parsers raise `Wrong` for an invalid value, and this module turns that into a UsageError.
+The parsers raise the exception `Wrong` for an invalid value, and this module converts that exception to a UsageError.
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ from mesosctl.shared.durable_folders import sync_folder
 _DEFAULT_MASTER_COUNT = 3
 """How many hosts run ZooKeeper, a master and Marathon by default, if there are at least that many."""
 _DEFAULT_INGRESS_COUNT = 2
-"""How many hosts get the role ingress (the load balancer) by default. With two, a client can fall back to the other.
+"""How many hosts get the role ingress (the load balancer) by default. With two hosts, clients have a fallback.
 
-The role goes to masters. DNS records can point at masters because their addresses do not change, and masters reboot one
-at a time. In a larger cluster, masters also run no tasks that could occupy a port of the ingress.
+The role goes to masters, for three reasons. Their addresses do not change, so DNS records can point at them. They
+reboot one at a time. And in a larger cluster, they run no tasks that could occupy a port of the ingress.
 """
 
 
@@ -52,7 +52,7 @@ class GivenHost(NamedTuple):
 
 
 def parse_given_hosts(arguments: Sequence[str], *, are_named_after_address: bool = False) -> tuple[GivenHost, ...]:
-    """Return a host for each argument of the form `[NAME=][USER@]ADDRESS[:PORT]`. Raise UsageError for an invalid one.
+    """Return a host for each argument of the form `[NAME=][USER@]ADDRESS[:PORT]`. Raises UsageError.
 
     Hosts with an IP address and no name are named node1, node2 and so on, unless `are_named_after_address` is set.
     """
@@ -222,8 +222,9 @@ def _format_ingress_section(domains: Sequence[str]) -> list[str]:
 
 
 def _parse_argument(kind: Text, text: str, argument: str) -> str:
-    """Return `text` after parsing it as the type `kind`. If it is invalid, raise a UsageError that quotes
-    `argument`.
+    """Return `text` after parsing it as the type `kind`.
+
+    If `text` is invalid, this raises a UsageError that quotes the command-line argument `argument`.
     """
     try:
         value: str = kind.parse(text)
@@ -245,12 +246,15 @@ def _assign_roles(
 ) -> dict[Role, Sequence[GivenHost]]:
     """Return the hosts of each role. `listed` has the hosts that the operator has chosen for some roles.
 
-    By default, the first three hosts run ZooKeeper, a master and Marathon. With fewer than three hosts, only the first
-    host runs them. Two hosts get the role ingress, unless the operator has chosen the masters and `needs_ingress` is
-    false.
+    The other roles get these defaults:
 
-    Hosts without any other role are agents. If the operator has listed no agents, all hosts become agents in two cases.
-    Either no host is left over to be an agent, or the cluster has at most three hosts and no listed masters.
+    - The first three hosts are the masters. With fewer than three hosts, only the first host is a master.
+    - ZooKeeper and Marathon run on the masters.
+    - Two hosts get the role ingress. If the operator has listed the masters, this happens only with `needs_ingress`.
+    - The hosts without any other role are agents.
+
+    If the operator has listed no agents, there are two cases in which all hosts become agents. The first case is that
+    no host is left over to be an agent. The second case is a cluster of at most three hosts without listed masters.
     """
     default_master_count = _DEFAULT_MASTER_COUNT if len(hosts) >= _DEFAULT_MASTER_COUNT else 1
     masters = listed.get(Role.MASTER) or hosts[:default_master_count]

@@ -1,10 +1,11 @@
 """Translates an inventory's lists of hosts, such as `masters: [10.0.0.11]`, into the equivalent `hosts` mapping.
 
 An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where PORT is the SSH port. In the list `zookeepers`, an entry may
-also be copied from a zk:// address or from zoo.cfg. The same host may be mentioned in several lists, and its entries
-are then merged. `LISTS` maps each role to the key of its list.
+also be copied from a zk:// address or from zoo.cfg. The same host may be mentioned in several lists, and the host's
+entries are then merged. `LISTS` maps each role to the key of its list.
 
-The order within the lists means nothing. The hosts are sorted, so that reordering a list changes no file on any host.
+The order within the lists has no meaning. This module sorts the hosts, so that reordering a list changes no file on any
+host.
 """
 
 from __future__ import annotations
@@ -94,11 +95,13 @@ def derive_host_name(address: str) -> str:
 
 
 def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
-    """Return the addresses of *gateways*, which forward each SSH port to a different host.
+    """Return the addresses of *gateways*. A gateway forwards each of several SSH ports to a different host.
 
-    An address is a gateway if it is listed with several ports. A loopback address is also a gateway if it is always
-    listed with a port, and the inventory has other addresses too. Those other hosts could not reach a host at a
-    loopback address, so its port must be a forwarded one.
+    An address is a gateway if it is listed with several ports.
+
+    A loopback address can be a gateway even with a single port, as in `localhost:2222` for an SSH tunnel. That is
+    assumed if the address is always listed with a port, and the inventory has other addresses too. The other hosts
+    could not reach a host at a loopback address, so the port must lead to another machine.
     """
     ports: dict[str, set[int]] = {}
     for mention in mentions:
@@ -118,8 +121,8 @@ def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
 def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
     """Handle the extra parts of an entry that was copied from ZooKeeper's own configuration.
 
-    A line from zoo.cfg has a peer port and an election port. They are stored in `values`, as the ports of all ZooKeeper
-    servers. A zk:// address may have a path, which must be the path that Mesos or Marathon uses.
+    A line from zoo.cfg has a peer port and an election port. These two ports are stored in `values`, and then apply to
+    all ZooKeeper servers. A zk:// address may have a path, which must be the path that Mesos or Marathon uses.
     """
     entry, zookeeper = mention.entry, values.get("zookeeper", Zookeeper())
     if entry.is_for_zookeeper and mention.role is not Role.ZOOKEEPER:
@@ -142,10 +145,10 @@ def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Se
 
 
 def _without_service_port(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> _Mention:
-    """Return the mention without its port, if the port belongs to the listed service and so cannot be the SSH port.
+    """Remove the port from an entry if it is the port of the listed service, and so cannot be the SSH port.
 
-    For example, a master is often written as HOST:5050. If the port is the usual port of some other service, it is kept
-    as the SSH port, with a warning.
+    For example, people often write a master as HOST:5050. Any other port is kept as the SSH port. If that port is the
+    usual port of a different service, there is a warning.
     """
     port, service_ports = mention.entry.port, _get_service_ports(values)
     if port == service_ports.get(mention.role):

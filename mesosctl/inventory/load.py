@@ -1,4 +1,4 @@
-"""Reads an inventory file into a `DeclaredCluster`, or reports all of its problems at once.
+"""Reads an inventory file into a `DeclaredCluster`, or reports all of the file's problems at once.
 
 There are four steps: parse the YAML, check each value by itself, assemble the cluster, and check the values against
 each other. `load_inventory` returns the cluster or raises an error. `read` and `read_bytes` raise nothing. They return
@@ -123,14 +123,14 @@ def read_bytes(
         require_logins=require_logins,
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
-        # This finds the right section for a key that was put into the wrong one.
+        # For a key in the wrong section, this function finds the right section to suggest.
         elsewhere=find_key_path,
     )
     source = Source(path, data, reader)
     cluster = _parse_cluster(source.text, path, reader, alone) if source.text is not None else None
 
-    # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks on
-    # the screen, that is, without them.
+    # Invisible characters cause puzzling errors. To see whether they are the cause, read the text a second time without
+    # them.
     found_problems = list(reader.findings)
     if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE_REPORTS]):
         invisible_reports = [
@@ -148,8 +148,8 @@ def read_bytes(
         )
 
         errors = {finding.message for finding in found_problems if finding.severity is Severity.ERROR}
-        # If some errors have disappeared, the invisible characters caused them. Report only the characters then,
-        # because the other errors would mislead.
+        # If some errors have disappeared, the invisible characters caused those errors. In that case report only the
+        # characters, because the parser's errors would mislead.
         disappeared_errors = errors - {problem.message for problem in without_invisible.errors}
         if disappeared_errors:
             found_problems = [RawProblem(Severity.ERROR, mark, message) for mark, message in invisible_reports]

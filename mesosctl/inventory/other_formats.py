@@ -1,4 +1,4 @@
-"""Explains YAML syntax errors that come from writing an inventory as one would for Ansible.
+"""Explains the YAML syntax errors that come from writing mesosctl's inventory in the style of an Ansible inventory.
 
 The YAML parser's own messages would not help with these errors. Two mistakes are recognized: an inventory in Ansible's
 INI format, and an unquoted range of hosts in a list, as in `agents: [web[1:3]]`.
@@ -21,7 +21,7 @@ _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
     "worker": "agents",
     "zk": "zookeepers",
 }
-"""For each word that may occur in the name of an Ansible group, the key of mesosctl's list, such as `agents`."""
+"""Maps a word in the name of an Ansible group, such as `slave`, to the key of mesosctl's list, such as `agents`."""
 
 
 def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
@@ -49,7 +49,7 @@ def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
 def _suggest_lists(lines: list[str]) -> str:
     """Return advice that rewrites the INI groups as mesosctl's lists.
 
-    Only groups that are named after a role are used. If there are none, the advice shows an example.
+    Only the groups that are named after a role are used. If there are no such groups, the advice shows an example.
     """
     lists: dict[str, list[str]] = {}
     key = None

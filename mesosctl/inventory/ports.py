@@ -1,4 +1,4 @@
-"""Checks an inventory for ports that two services of a host would share, or that an agent would also offer to tasks.
+"""Checks an inventory for port conflicts: between two services of a host, and between a service and tasks.
 
 Problems are not raised. They are reported to the `SettingsReader` with the path of the key at fault, such as
 `("marathon", "port")`, so that the message can show the key's line.
@@ -37,7 +37,8 @@ def check_ports(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         _check_offered_ports(cluster, host, ports_by_number, reader)
 
     for (first, second), host_names in clashes.items():
-        # Point to a key that the inventory really sets, if there is one.
+        # A port that has its default value has no line in the inventory. So prefer to report the key that the inventory
+        # sets.
         is_only_first_set = not reader.has_value(second.path) and reader.has_value(first.path)
         culprit = first if is_only_first_set else second
         shown_hosts = ", ".join(host_names[:3]) + (f" and {len(host_names) - 3} more" if len(host_names) > 3 else "")
@@ -60,7 +61,10 @@ def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: Settings
 
 
 def locate_ssh_setting(host: Host, key: str, reader: SettingsReader) -> KeyPath:
-    """Return the path of the key that decides an SSH setting of a host: the host's own key, or else the shared one."""
+    """Return the path of the key that decides an SSH setting of a host.
+
+    That is the key in the host's own `ssh` section if it is set there, and otherwise the key in the top-level `ssh`.
+    """
     host_path = ("hosts", host.name, "ssh", key)
     return host_path if reader.has_value(host_path) else ("ssh", key)
 

@@ -6,12 +6,12 @@ ZooKeeper id and certificate that host already has. Those answers come from two 
     facts           what each host reports about itself, gathered over SSH before anything is planned
     cluster record  what the servers (ZooKeeper, masters, Marathon) remember about the cluster; part of their facts
 
-Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` combines that with the facts and the record, and
-returns a `Cluster`. The code that computes a host's files and services accepts only a `Cluster`. So every command that
-works on hosts calls `resolve_cluster`, and calls it again when it has newer facts.
+Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` combines that object with the facts and the record,
+and returns a `Cluster`. The code that computes a host's files and services accepts only a `Cluster`. So every command
+that works on hosts calls `resolve_cluster`, and calls it again when there are newer facts.
 
 The `Cluster` is the state that the cluster should end up in. A running cluster must take some changes in phases, such
-as turning on ZooKeeper's TLS. Those intermediate states are derived from the final one later, in
+as turning on ZooKeeper's TLS. The states for those phases are derived from the `Cluster` later, in
 `mesosctl.operations.preparation` and `mesosctl.operations.hooks`.
 """
 
@@ -36,22 +36,24 @@ def resolve_cluster(
 ) -> Cluster:
     """Return the declared cluster, completed with the cluster record and with what the hosts report.
 
-    `facts` has the facts of the hosts that answered, by name. For any other host, the values that earlier commands have
-    stored on this machine are used.
+    `facts` has the facts of the hosts that answered, by name. For any other host, the function uses the values that
+    earlier commands have stored on this machine.
 
     Without `facts`, only those stored values are used. That is enough for commands that contact no host, such as
-    `render`. Other commands also start that way, to reach the hosts and gather their facts.
+    `render`. Other commands first call this function without facts too, because they need a `Cluster` in order to
+    gather the facts.
 
-    With `refresh_only`, only the record, the addresses and the certificates are brought up to date. Use it if only some
-    hosts were asked, or if a command is halfway through its changes. The other steps would mistake a half-installed
-    cluster for an old cluster, and a half-changed ZooKeeper ensemble for the final ensemble.
+    With `refresh_only`, only the record, the addresses and the certificates are brought up to date. Use that option if
+    only some hosts were asked, or if a command is halfway through its changes. The remaining steps would then draw
+    wrong conclusions. They would mistake a half-installed cluster for an old cluster, and a half-changed ZooKeeper
+    ensemble for the final ensemble.
 
     This function contacts no host and writes nothing. New certificates exist only in memory, until a command installs
     them. Resolving the result again with the same facts gives the same cluster, except that new certificates are
     generated again.
 
-    Raises MesosctlError if the cluster's state folder on this machine cannot be read, and RefusedError if no ZooKeeper
-    id is left for a new server.
+    Raises MesosctlError if this machine's stored values cannot be read, and RefusedError if no ZooKeeper id is left for
+    a new server.
     """
     cluster = _convert_to_cluster(declared)
     if facts is None:
@@ -63,8 +65,8 @@ def resolve_cluster(
     # Find the address at which the other hosts reach each host.
     cluster = resolve_addresses(cluster, facts)
 
-    # The servers' configuration files may list hosts that are neither in the inventory nor in the record. Add them to
-    # the record. The files list hosts by address, so this must follow the previous step.
+    # The servers' configuration files may list hosts that are neither in the inventory nor in the record. Add those
+    # hosts to the record. The files list hosts by address, so this step must follow `resolve_addresses`.
     cluster = add_unrecorded_members(cluster, facts)
     cluster = forget_addresses_of_former_members(cluster)
 
@@ -74,7 +76,8 @@ def resolve_cluster(
         cluster = drop_unsupported_roles(cluster, facts)
         cluster = choose_edition(cluster, facts)  # the set of defaults, if the inventory names none
 
-    # Certificates come last. They contain the hosts' addresses, and roles and defaults decide who needs one.
+    # Certificates come last. They contain the hosts' addresses, and the roles and defaults decide which hosts need a
+    # certificate.
     return issue_missing_certificates(cluster, facts)
 
 

@@ -28,7 +28,11 @@ class ChainFlaw(NamedTuple):
 
 _EXPECTED_LAYOUT = "PEM: the certificate, its chain, and its key without a passphrase"
 _BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
-"""Matches a PEM block that begins in the middle of a line. OpenSSL does not read it, although `cryptography` does."""
+"""Matches a PEM block that begins in the middle of a line.
+
+HAProxy uses OpenSSL, which does not find such a block. The package `cryptography` does find it, so parsing alone would
+not reveal the mistake.
+"""
 
 
 def find_chain_flaw(pem: str) -> ChainFlaw | None:
@@ -73,8 +77,8 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
 def find_missing_issuer(pem: str) -> ChainFlaw | None:
     """Return a flaw if the file lacks the issuer of its first certificate. The file must have passed `find_chain_flaw`.
 
-    HAProxy does load such a file. Clients accept the certificate only if they trust the issuer as a root, and this
-    function cannot know whether they do.
+    This flaw only deserves a warning. HAProxy does load such a file, and clients accept the certificate if they trust
+    the issuer as a root. This function cannot know which roots the clients trust.
     """
     from cryptography import x509
 

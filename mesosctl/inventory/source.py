@@ -1,8 +1,9 @@
-"""Decodes the text of an inventory file, and attaches the faulty line to each problem that was found in it.
+"""Decodes the text of an inventory file, and attaches the faulty line to each problem that was found in the file.
 
-The checks report an `RawProblem`, which has only a message and a position (a `Mark`, with line and column). This
-module turns it into an `InventoryProblem`, which also has the file's path and the text of the line. Error messages
-quote that line, so anything in it that may be a secret is masked first.
+The inventory's checks report each problem as a `RawProblem`, which has only a message and a position (a `Mark`, with
+line and column). This module converts a `RawProblem` to an `InventoryProblem`, which also has the file's path and the
+text of the line. The code calls that "placing" the problem. Error messages quote the line, so anything in the line that
+may be a secret is masked first.
 """
 
 from __future__ import annotations
@@ -21,8 +22,9 @@ LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches the characters that YAML 1.1 forbids."""
 # These patterns find possible secrets in a line, even if the line is not valid YAML. One kind of secret is the value of
-# a key such as `password`, unless the value is only a reference (`env:` or `file:`). The other kind is the password in
-# a URL. The patterns are left as strings, so that a valid inventory does not pay for compiling them.
+# a key such as `password`, unless the value is only a reference (`env:` or `file:`). In block style that value extends
+# to the end of the line, and in braces it ends at a comma or brace. The other kind of secret is the password in a URL.
+# The patterns are only compiled when needed, so that reading a valid inventory stays fast.
 _SECRET_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
 _SECRET_IN_BLOCK_STYLE = _SECRET_KEY + r"(?P<secret>[^\s#{\[&*].*)"
 _SECRET_IN_FLOW_STYLE = _SECRET_KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
@@ -75,8 +77,9 @@ class Source:
         if unplaced.mark.line > len(self.lines):
             column = len(text) + 1
 
-        # Cut the line off at a known secret, and then mask whatever else looks like one. Columns count from 1, but
-        # `caret` counts from 0. It is where the error message will point in the masked line.
+        # Cut the line off at a known secret, and then mask anything else that looks like a secret. `caret` is the
+        # position in the masked line that the error message will point to. It counts from 0, whereas columns count from
+        # 1.
         visible_length = self._hidden.get(line, len(text) + 1) - 1
         visible_text = text[:visible_length] + (_MASK if visible_length < len(text) else "")
         source, caret = _mask_secrets(visible_text, caret=column - 1)

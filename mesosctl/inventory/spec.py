@@ -1,10 +1,10 @@
 """Defines `INVENTORY`, the root of the tree that describes all keys of an inventory.
 
-The inventory is the YAML file that declares a cluster. `INVENTORY` is used to read that file, and to generate its JSON
-Schema, its reference page and the file that `mesosctl init` writes.
+The inventory is the YAML file that declares a cluster. mesosctl uses `INVENTORY` to read that file. It also generates
+the inventory's JSON Schema, its reference page and the file that `mesosctl init` writes from `INVENTORY`.
 
-Do not add an ordinary key to this module. Declare it on its field in `mesosctl.model`, with `setting(...)`. Only the
-top-level keys that have no field in the class `DeclaredCluster` are declared here.
+Most keys correspond to a field of a class in `mesosctl.model`, and are declared on that field with `setting(...)`. Add
+a new key there. This module only declares the top-level keys that have no field in the class `DeclaredCluster`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from mesosctl.tasks.sections.monitoring import Monitoring
 COMPONENT_SECTIONS = {Role.MONITORING: Section(Monitoring), Role.INGRESS: Section(Ingress)}
 """The sections for optional services. Each section has the same name as the service's role.
 
-The cluster has no field for these sections. Their values are stored in the mapping `Cluster.own`.
+`DeclaredCluster` has no fields for these sections. Their values are stored in its mapping `own`, keyed by their class.
 """
 
 _COMPONENT_KEYS = (
@@ -63,7 +63,10 @@ _NO_PROXY_KEY = Key(
 
 
 def _list_top_level_keys() -> Iterator[Key]:
-    """Yield the keys of the cluster's fields and the keys without a field, in the order of the reference page."""
+    """Yield all top-level keys, in the order of the reference page.
+
+    The keys without a field are inserted among the keys of `DeclaredCluster`'s fields.
+    """
     inserted_after = {
         "defaults": spec_lists.KEYS,
         "hardening": (_SSH_KEY,),
