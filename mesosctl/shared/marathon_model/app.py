@@ -297,7 +297,7 @@ class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     lastScalingAt: str
     lastConfigChangeAt: str
     hashedName: bool = False
-    """Whether the app was created by mesosctl 0.4 or later, which decides its DNS names. Not shown to clients.
+    """Whether the app has a long id and was created by mesosctl 0.4 or later. Not shown to clients.
 
     An app's id can be too long for a DNS label. mesosctl before 0.4 truncated such an id, and later releases shorten it
     with a hash. If the flag is true, the app has only the hashed name. If it is false, the app also keeps its truncated
