@@ -1,16 +1,16 @@
 """Implements the SSH transport: it connects to hosts, and runs programs and transfers files there as root.
 
-`SshTransport` opens connections with Fabric and Paramiko, and returns an `SshConnection` for each host. By itself,
-Fabric would accept any host key, also from bastions (jump hosts). So `SshTransport` opens the connections to bastions
-itself too, and every connection accepts only stored host keys. All connections share what is costly to load or open:
-private keys, the SSH agent, known_hosts files, OpenSSH configurations, and the connection to a bastion.
+`SshTransport` opens connections with Fabric and Paramiko, and returns an `SshConnection` for each host. Every
+connection accepts only stored host keys. Fabric would accept any key from a bastion (jump host), so `SshTransport` also
+opens the connections to bastions instead of leaving that to Fabric. All connections share what is costly to load or
+open: private keys, the SSH agent, known_hosts files, OpenSSH configurations, and the connection to a bastion.
 
 Both a "program" and a "script" are sh code. A program is sent on the shell's standard input, whereas a script is part
 of the command line.
 
-`SingleKeyTransport` and `TransportWithoutClusterKey` log in with fewer credentials, in order to test access to a host.
-The first tests that one particular key is accepted. The second tests that logging in still works without the "cluster's
-key", the SSH key that mesosctl keeps for the cluster on this machine (`ClusterState.operator_key`).
+Two subclasses log in with fewer credentials, in order to test access to a host. `SingleKeyTransport` tests that one
+particular key is accepted. `TransportWithoutClusterKey` tests that logging in still works without the "cluster's key".
+That is the SSH key that mesosctl keeps for the cluster on this machine (`ClusterState.operator_key`).
 """
 
 from __future__ import annotations
@@ -87,7 +87,8 @@ class SshTransport:
     def connect(self, host: Host) -> SshConnection:
         """Connect to a host, verify the host keys on the way, and log in. Raise TransportError on failure."""
         endpoint = self._endpoints.resolve(host)
-        # The OpenSSH client configuration has replaced the default user, root, with another user. That user needs sudo.
+        # The users differ only if the OpenSSH client configuration has replaced the default user, root, with another
+        # user. That other user needs sudo.
         if endpoint.user != host.ssh.user:
             host = replace(host, ssh=replace(host.ssh, user=endpoint.user, sudo=True))
         return SshConnection(self, host, lambda: self._open_connection(endpoint, verify_host_key))
@@ -179,8 +180,9 @@ class SshTransport:
         else:
             options["sock"] = self._connector.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
 
-        # Paramiko calls this to create its `Transport` object, which is called `protocol` in this module.
-        # `protocol.wire` is the socket. It is recorded so that `interrupt` can close it.
+        # Paramiko calls this function to create its own `Transport` object. This module calls that object `protocol`,
+        # to keep it apart from `SshTransport`. `protocol.wire` is the socket, which is recorded so that `interrupt` can
+        # close it.
         def make_protocol(stream: Stream, disabled_algorithms: object = None) -> SshProtocol:
             protocol = SshProtocol(stream, endpoint.timeout, [key.type for key in stored.keys])
             protocol.certificates_first = bool(stored.authorities)
@@ -309,24 +311,25 @@ class SshConnection:
     """An open connection to one host; used by one thread at a time."""
 
     def __init__(self, transport: SshTransport, host: Host, log_in: Callable[[], FabricConnection]) -> None:
-        """Connect to the host by calling `log_in`, which may raise TransportError. `log_in` is also used to
-        reconnect.
+        """Connect to the host by calling `log_in`, which may raise TransportError.
+
+        `log_in` is called again if a new connection is needed later.
         """
         self._transport = transport
         self._host = host
         self._log_in = log_in
         self._connection = log_in()
         self._session: CommandSession | None = None
-        """The current SSH session, which runs one command. Between calls, it is a shell that waits for the next
+        """The current SSH session, which runs one command. Between calls, it may be a shell that awaits the next
         program.
         """
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
         """Run a sh program as root, and call `on_line` with each line of its output.
 
-        Starting root's shell is slow, so the shell is reused if possible. This works for programs that end with `exit`:
-        such a program runs in the shell that the previous program has left open, and leaves the shell open in turn. Any
-        other program gets a shell of its own. See also `transport.Connection`.
+        Starting root's shell is slow, so the shell is reused if the program ends with `exit`. Such a program runs in
+        the shell that the previous program has left open, and leaves the shell open for the next program. Any other
+        program gets a shell of its own. See also `transport.Connection`.
         """
         if self._session and ends_with_exit(program):
             with self._handle_session_errors(timeout):
@@ -396,8 +399,8 @@ class SshConnection:
     def download(self, script: str) -> Generator[bytes, None, Completed]:
         """Run a sh script as root, and yield its output. See `transport.Connection`."""
         arrived: deque[bytes] = deque()
-        # `Greeting` makes the host print a random marker line first, and holds back whatever the login printed before
-        # that.
+        # `greeting.command` prints a random marker line before the script starts. `greeting.feed` drops the login's own
+        # output before that marker, and `greeting.over` becomes true once the marker has arrived.
         greeting = Greeting(arrived.append)
         with self._handle_session_errors(math.inf):
             session = self._start_root_session(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
@@ -447,8 +450,8 @@ class SshConnection:
         began = time.monotonic()
 
         try:
-            # If opening the channel times out, the ping shows who is at fault: a reply means that the host is up, and
-            # only the target address does not answer.
+            # Ping the host first. If opening the channel then times out, a reply to the ping shows that the host is up,
+            # and that only the target address does not answer.
             protocol.ping()
             channel: Channel = protocol.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
         except ChannelException:
@@ -466,7 +469,7 @@ class SshConnection:
     def _start_root_session(
         self, script: str, on_output: Callable[[bytes], None], timeout: float, *, is_bulk: bool = False
     ) -> CommandSession:
-        """Close the previous session, and return a new session in which root runs a script.
+        """Close the previous session, and return a new session that runs a script as root.
 
         Set `is_bulk` if the script's output is large, and is useful only if it arrives in full.
         """

@@ -39,21 +39,22 @@ OPENSSH_TIMEOUT_SECONDS = 60.0
 """The time limit of `ssh -G`, which may query DNS and run the commands of `Match exec`."""
 
 LIST_KEYWORDS = frozenset({"identityfile", "certificatefile"})
-"""Settings in which each line adds a value. For all others the first line counts."""
+"""The settings that are lists. Each line that applies adds a value."""
 KNOWN_HOSTS_KEYWORDS = ("userknownhostsfile", "globalknownhostsfile")
 """Settings that list several files on one line."""
 SINGLE_KEYWORDS = frozenset(
     {"hostname", "user", "port", "identityagent", "proxyjump", "proxycommand", "proxyusefdpass", "hostkeyalias"}
 ).union(KNOWN_HOSTS_KEYWORDS)
-"""The other settings that mesosctl uses. For each of them, the first line that applies counts."""
+"""The settings that mesosctl uses and that are not lists. The first line that applies sets the value."""
 SUPPORTED_MATCH_CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
 """The criteria of `Match` that this module can evaluate, besides `all`."""
 
 OLD_BLOCK_MARKERS = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
 """The first and last line of a block that mesosctl 0.5.0 and earlier added to the SSH configuration on masters.
 
-The block is found here if the operator runs mesosctl on a master. Its IdentityFile is the key that the masters use to
-log in to the other hosts. That line is ignored, because the operator did not choose the key.
+If the operator runs mesosctl on a master, the operator's configuration may contain that block. The block's IdentityFile
+is the key that the masters use to log in to the other hosts. That line is ignored, because the operator did not choose
+the key.
 """
 
 NO_AGENT = Path(os.devnull)
@@ -130,8 +131,9 @@ class SshConfiguration:
     file: Path
     lines: list[Line] = field(default_factory=list)
     beyond: OpenSshOnlyLine = field(default_factory=OpenSshOnlyLine)
-    """The first line that is beyond what this module can evaluate. If there is one, `ssh -G` is used for all
-    servers.
+    """The first line that is beyond what this module can evaluate.
+
+    If there is such a line, `ssh -G` is used for all servers.
     """
     include_missed_by_openssh: str = ""
     """The file and line of the first Include that this module found but OpenSSH would not find, or "".
@@ -164,8 +166,9 @@ class SshConfiguration:
             raise _make_unreadable_error(self.file, f"for {name}: {error}") from None
 
     def _ask_openssh_once(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
-        """Return the settings that `ssh -G` reports. The command runs only once for each server, however many threads
-        ask.
+        """Return the settings that `ssh -G` reports.
+
+        The command runs only once for each server, however many threads ask.
         """
         # Imported here, because most configurations never need `concurrent.futures`. The same goes for `subprocess`
         # below.
@@ -227,7 +230,7 @@ class SshConfiguration:
         user = configured["user"][0] if "user" in configured else None
         port_number = port or int(configured.get("port", ["0"])[0]) or None
 
-        # The values for the tokens of ssh_config(5), such as `%h` and `%n`. `Ssh()` has the inventory's default port
+        # The values for the tokens of ssh_config(5), such as `%h` and `%n`. `Ssh()` provides mesosctl's default port
         # and user. The `local_tokens` are allowed only in paths.
         tokens = {"h": hostname, "n": name, "p": str(port_number or Ssh().port), "r": user or Ssh().user}
         local_tokens = {
@@ -428,7 +431,7 @@ class SshConfiguration:
             if not words:
                 raise Unreadable(f"`Match {name}` has no value")
             patterns = words.pop(0).split(",")
-            # Unlike on `Host` lines, host names are compared in lower case.
+            # `Match host` and `Match originalhost` ignore case, whereas a `Host` line does not.
             if name.endswith("host"):
                 patterns = [pattern.lower() for pattern in patterns]
             yield Condition(name, tuple(patterns), negated=criterion.startswith("!"))
@@ -446,15 +449,16 @@ class SshConfiguration:
                     break
 
     def _defer_to_openssh(self, where: str, directive: str) -> None:
-        """Record that this line needs `ssh -G`, unless an earlier line already does."""
+        """Record that a line needs `ssh -G`. Only the first such line is recorded."""
         if not self.beyond.directive:
             self.beyond = OpenSshOnlyLine(where, directive)
 
 
 @functools.cache
 def _get_local_user() -> pwd.struct_passwd:
-    """Return the account that runs mesosctl, or raise Unreadable. The result is cached, because the lookup may be
-    slow.
+    """Return the account that runs mesosctl, or raise Unreadable.
+
+    The result is cached, because the lookup may be slow.
     """
     try:
         return pwd.getpwuid(os.getuid())

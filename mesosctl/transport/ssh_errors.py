@@ -64,8 +64,9 @@ def explain_missing_shell(host: Host, *output: str) -> TransportError:
 def explain_unstarted_program(host: Host, *output: str) -> TransportError:
     """Return the error for a program whose `sh` did not start. `output` is what the host printed instead.
 
-    Without sudo, this means that the login gave no shell. With sudo, the login and root's first shell have already
-    worked at this point. So sudo's rules must be keeping that shell from starting programs.
+    Without sudo, this means that the login gave no shell. With sudo, the caller has already seen sudo start a shell as
+    root, and that shell should have started the program's `sh`. So sudo's rules must be keeping root's shell from
+    starting programs.
     """
     if not host.ssh.sudo:
         return explain_missing_shell(host, *output)
@@ -120,7 +121,7 @@ def _shorten_to_one_line(text: str) -> str:
 def explain_connection_error(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> TransportError:
     """Return the TransportError for an exception that occurred while a connection was being opened.
 
-    `silent` tells whether the server sent nothing for longer than a login may take.
+    `silent` is true if the server has sent nothing for longer than a login may take.
     """
     where = f"{endpoint.address} port {endpoint.port}"
 
@@ -165,11 +166,10 @@ def _describe_mismatch(mismatch: Mismatch) -> str:
 
 
 def _suggest_sshd_config(error: NoCommonAlgorithm) -> str:
-    """Return advice on which lines to add to sshd_config, so that the server offers an algorithm that mesosctl
-    supports.
+    """Return advice on the lines to add to sshd_config, so that server and mesosctl have algorithms in common.
 
-    Each line also lists the server's current algorithms. They would be lost otherwise, because sshd reads only the
-    first line of each directive.
+    Each line also lists the server's current algorithms. sshd reads only the first line of each directive, so the
+    server would otherwise lose those algorithms.
     """
     lines = [f"`{mismatch.keyword} {','.join([*mismatch.server, mismatch.advised])}`" for mismatch in error.mismatches]
     needs_host_keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)

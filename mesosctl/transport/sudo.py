@@ -1,14 +1,16 @@
 """Becomes root in an SSH session, through sudo if necessary, in order to run a script or write a file.
 
 The user's login shell is unknown. It may be tcsh or fish, which parse quotes and line ends differently from sh. So the
-login shell gets one plain command line, which starts `sh` and contains the script. There may also be no real shell at
-all, as with a forced command. To detect that, a command before the script prints a random marker line. Any output
-before the marker is treated as a message from the host.
+login shell gets one plain command line, which starts `sh` and contains the script.
+
+With sudo, the host prints two random marker lines to show its progress. The first marker comes before sudo starts. It
+proves that the login has a real shell, and not a forced command. Any output before it is treated as a message from the
+host. The second marker comes from root's shell, and proves that sudo has succeeded.
 
 The sudo password must not be sent in advance on standard input. With NOPASSWD, the script would read the password as
 its input, and might execute it as a command. After a wrong password, sudo would take the lines of the script's input as
 further guesses. So sudo is given a random prompt, and a password is sent only in reply to that prompt. The caller sends
-the script's input only after root's shell has printed its marker.
+the script's input only after the second marker.
 """
 
 from __future__ import annotations
@@ -88,7 +90,7 @@ class RootLauncher:
     """
 
     def __init__(self, host: Host, script: str, on_output: Callable[[bytes], None]) -> None:
-        """Prepare the command in which root's sh runs `script`. `on_output` is called with the script's output."""
+        """Prepare the command that runs `script` in root's sh. `on_output` is called with the script's output."""
         self._host = host
         self._prompt = f"{secrets.token_hex(8)}-pw"
         self._passwords_sent = 0
@@ -182,8 +184,8 @@ class RootLauncher:
                 fix="correct the secret that ssh.sudo_password refers to",
             )
 
-        # The second argument of `Question` is a key for the answer. So a password that the operator types is reused for
-        # all hosts with the same user and login password.
+        # Hosts with an equal `Question` share one typed answer. So the operator types the sudo password only once for
+        # all hosts that have the same user and login password.
         reply = prompts.find_answer(
             Question(Purpose.SUDO, (ssh.user, ssh.password)),
             name,
@@ -208,7 +210,7 @@ class RootLauncher:
         raise TransportError("sudo-password", what, host=name, fix=GIVE_SUDO_PASSWORD_FIX)
 
     def _make_refusal(self, session: CommandSession, what: str) -> TransportError:
-        """Return the error for a session in which root's shell did not start, because the login or sudo failed."""
+        """Return the error for the case that root's shell did not start, because the login or sudo failed."""
         errors = session.errors.replace(self._prompt, "").strip()
         if not self._login_greeting.over:
             return explain_missing_shell(self._host, self._login_greeting.output_before_marker, errors)
@@ -233,6 +235,8 @@ def encode_for_any_shell(script: str) -> str:
     return f"""exec sh -c 'eval "$(printf %b "$0")"' '{escaped}'"""
 
 
+# The script for `make_put_script`. It copies its standard input to a temporary file, which the traps delete after any
+# failure. `set -C` keeps it from overwriting an existing file. It then checks the size, and renames the file.
 PUT_SCRIPT_TEMPLATE = """\
 umask 077
 new={temporary}

@@ -50,7 +50,7 @@ class Forwarder:
         self._connections: dict[str, SshConnection] = {}
         self._login_locks = {host.name: threading.Lock() for host in cluster.hosts}
         self._failures: dict[str, NoTunnel] = {}
-        """For each host that failed as a carrier when it was last tried, the reason."""
+        """The reason for each host's most recent failure as a carrier, by host name. A new attempt clears the entry."""
 
     def dial(self, host: str, port: int) -> socket.socket:
         """Return a socket that is connected to `port` on `host`. The host is given by its name or its address.
@@ -139,11 +139,13 @@ class Forwarder:
 
         `refusal` is the substitute's error. It proves little, because a firewall may be blocking the substitute.
 
-        The target is not tried again if it is already among the `failures` of this `dial`. If the target fails too, its
-        own failure is raised. Only if the target seems to be down is `refusal` raised instead.
+        The target is not tried again if it is already among the `failures` of this `dial`. If the target cannot be the
+        carrier either, an error is raised. That is `refusal` if the target seems to be down, and otherwise the target's
+        own failure.
         """
         own_failure = next((failure for failure in failures if failure.host == target.name), None)
-        # The target was skipped because it had failed in an earlier call. It may be back by now.
+        # If this `dial` has not tried the target, the target was put last because it had failed in an earlier call. It
+        # may be back by now.
         if own_failure is None:
             try:
                 return self.dial_from(target, target.address, port)
