@@ -1,10 +1,12 @@
 """Declares the top-level keys of an inventory that list hosts by role, such as `masters` and `agents`.
 
-The cluster has no fields for these keys, because the lists are turned into the cluster's hosts while the file is read.
-This module also finds the keys in a parsed YAML document, under any of their accepted spellings.
+Most keys are declared on the fields of the class `DeclaredCluster`. These keys have no fields, because the lists are
+converted to the cluster's hosts while the file is read. This module also finds the keys in a parsed YAML document,
+under any of their accepted spellings.
 
 A `HostEntry` is one host in such a list, for example `big=admin@10.0.0.22`. In the parsed YAML, a node's `mark` is its
-position in the file, and a mapping's `entries` maps each key to the pair (key node, value node).
+position in the file. A mapping node has the attribute `entries`, which maps each key to the pair (key node, value
+node).
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ LISTS = {
 }
 """The name of the key that lists the hosts of each role."""
 ROLES_ON_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
-"""The roles that the masters get if the inventory has no list for them."""
+"""The roles that the masters get by default. The default applies to a role if the inventory has no list for it."""
 ALSO_SECTIONS = (Role.ZOOKEEPER, Role.MARATHON, Role.INGRESS, Role.MONITORING)
 """The roles whose name is also the key of a section of settings, such as `ingress`.
 
@@ -65,7 +67,7 @@ class HostList(ListOf):
         return tuple(hosts_with_marks)
 
     def _read_entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
-        """Return the host entries for one item of the list, or `INVALID`. A range yields several entries.
+        """Return the host entries for one item of the list, or `INVALID`. A range of hosts gives several entries.
 
         An item must not be a mapping. The error for a mapping suggests the host entry that was probably meant.
         """
@@ -81,9 +83,9 @@ class HostList(ListOf):
 
 
 def suggest_entry(variables: Mapping[str, str]) -> str:
-    """Return the host entry for a host that is described with the keys of other tools, such as `ansible_host`.
+    """Return a host entry that is equivalent to `variables`, or "" if the variables identify no host.
 
-    Return "" if the keys identify no host.
+    `variables` describes a host with the keys of other tools, such as `ansible_host`.
     """
     fields = {key.removeprefix("ansible_").removeprefix("ssh_"): value for key, value in variables.items()}
     address = next((fields[key] for key in ("address", "ip", "host", "hostname", "name") if key in fields), None)

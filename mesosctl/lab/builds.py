@@ -1,7 +1,8 @@
 """Helpers for building the Docker images of labs, which are throw-away hosts that run as containers on this machine.
 
-`image.py` and `user_image.py` use them to run build commands, log their output and report progress. A "recipe" is
-everything that goes into an image. Its hash is part of the image's tag, so a changed recipe causes a rebuild.
+`image.py` and `user_image.py` use these helpers to run build commands, log their output and report progress. A "recipe"
+is everything that goes into an image. The recipe's hash is part of the image's tag, so a changed recipe causes a
+rebuild.
 """
 
 from __future__ import annotations
@@ -52,8 +53,9 @@ def build_image(
         "Successfully built": "the image is ready",
     }
 
-    # Build on this machine's own network, because the Docker engine that mesosctl starts has no default bridge.
-    # DOCKER_BUILDKIT=0 selects the classic builder, which needs no plug-in.
+    # Build on this machine's own network, because the Docker engine that mesosctl starts has no default bridge. The
+    # final `-` makes Docker read `build_input` from standard input. DOCKER_BUILDKIT=0 selects the classic builder,
+    # which needs no plug-in.
     options = ["--network", "host", "--force-rm", *docker.make_cpu_share_options(), *options]
     run_step(
         docker.command("build", *options, "--tag", tag, "-"),
@@ -74,9 +76,11 @@ def run_step(
 ) -> None:
     """Run one command of an image build, and append its output to the build log.
 
-    `phases` maps the prefix of an output line to a progress message. The message is reported when the first such line
-    appears. If the command fails, BuildError is raised. It quotes the last error message in the output, or else the
-    output's last line.
+    `phases` maps the prefix of an output line to a progress message. The message is reported when the first line with
+    that prefix appears.
+
+    Raises BuildError if the command fails. The error quotes the last error message in the output, or else the output's
+    last line.
     """
     unreported_phases = dict(phases)
     last_line = last_error = ""
@@ -115,7 +119,7 @@ def has_image(docker: DockerEngine, tag: str) -> bool:
 def remove_outdated_images(docker: DockerEngine, repository: str, current: set[str]) -> None:
     """Delete the images in `repository` whose tags are not in `current`.
 
-    Docker refuses to delete an image that a lab still uses. The next build tries again.
+    Docker refuses to delete an image that a lab still uses. That error is ignored, and the next build tries again.
     """
     for tag in docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", repository).splitlines():
         if tag not in current:

@@ -63,8 +63,9 @@ class DockerEngine:
         process. A lab would then stall on a busy machine. So the options put each container directly under the root
         group.
 
-        No options are returned if Docker uses systemd to manage its control groups. They are not needed there, because
-        systemd puts the machine's other processes into groups too. And Docker would not accept `/` as the parent group.
+        The list is empty if Docker uses systemd to manage its control groups. Docker then does not accept `/` as the
+        parent group. The options are not needed either, because systemd puts the machine's other processes into groups
+        too.
         """
         if self.run("info", "--format", "{{.CgroupDriver}}") != "cgroupfs":
             return []
@@ -120,8 +121,9 @@ def require_root_and_docker() -> None:
 def find_running_engine() -> DockerEngine | None:
     """Return the engine that the labs use, or None if no engine is running yet.
 
-    Our own engine is preferred. If our own engine is stopped but still has labs, as after a reboot, it is started
-    again. Otherwise the machine's default engine is used. Raises RefusedError if this machine cannot host a lab at all.
+    Our own engine is preferred. That engine may be stopped but still have labs, for example after a reboot, and is then
+    started again. If our own engine is not in use, the machine's default engine is returned. Raises RefusedError if
+    this machine cannot host a lab at all.
     """
     require_root_and_docker()
     if SOCKET.exists() and OWN_ENGINE.is_responding():
@@ -133,7 +135,7 @@ def find_running_engine() -> DockerEngine | None:
 
 
 def ensure_engine(progress: Progress) -> DockerEngine:
-    """Return the running engine, or start our own. Raises RefusedError if neither is possible."""
+    """Return the running engine, or start our own engine. Raises RefusedError if neither is possible."""
     return find_running_engine() or _start_own_engine(progress)
 
 
@@ -144,7 +146,7 @@ def stop_own_engine() -> None:
 
 
 def _has_labs() -> bool:
-    """Return whether our own engine has containers in its data directory. This also works while it is stopped."""
+    """Return whether our own engine has containers in its data directory. The engine need not be running."""
     containers = DATA_DIR / "containers"
     return containers.is_dir() and any(containers.iterdir())
 
@@ -164,8 +166,8 @@ def _start_own_engine(progress: Progress) -> DockerEngine:
     for folder in (DATA_DIR, RUN_DIR):
         folder.mkdir(parents=True, exist_ok=True)
     if not _has_labs():
-        # dockerd 20.10 panics at its start if it was killed while it created or removed a network. To recover from
-        # that, delete its stored networks whenever no lab needs them.
+        # dockerd 20.10 panics at its start if it was killed while it created or removed a network. Deleting its stored
+        # networks cures that, and is safe whenever no lab needs the networks.
         shutil.rmtree(DATA_DIR / "network", ignore_errors=True)
 
     log = MACHINE_STATE / "dockerd.log"

@@ -49,12 +49,14 @@ class Lab:
 
     name: str
     image: str
-    """`plain` for a minimal server, or `baked` for one with the cluster's packages preinstalled."""
+    """The kind of the hosts' image: `plain` is a minimal server, and `baked` has the cluster's packages
+    preinstalled.
+    """
     hosts: tuple[LabHost, ...]
     docker: DockerEngine
     state: LabState
     release: str = Release.BOOKWORM
-    """The Debian release of the hosts. For hosts that were made from a user's Docker image, the name of that image."""
+    """The hosts' operating system: a Debian release, or the name of a Docker image that the user has chosen."""
 
     @property
     def key(self) -> Path:
@@ -107,8 +109,8 @@ class Lab:
     def cut_power(self, *names: str) -> None:
         """Stop hosts as a power cut would.
 
-        The hosts' outgoing packets are dropped first. Other hosts therefore see only silence, and no closed
-        connections.
+        Killing processes makes the kernel close their connections, which a power cut does not. So the hosts' outgoing
+        packets are dropped first, and the other hosts see only silence.
         """
         drop_outgoing = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
         run_on_hosts(
@@ -160,6 +162,8 @@ class Lab:
         def apply(host: LabHost) -> None:
             addresses = [self.host(other).address for other in cuts.get(host.name, ())]
             content = "".join(f"{address}\n" for address in addresses)
+            # `docker cp -` unpacks a tar archive from standard input into the container. It also works if the host is
+            # off.
             self.docker.run("cp", "-", f"{host.container}:/", stdin=make_tar_archive({CUTS_FILE: content.encode()}))
             self._run_docker_if_running("exec", host, "lab-cuts")
 
@@ -186,7 +190,9 @@ class Lab:
 
 
 def run_on_hosts(hosts: Iterable[LabHost], action: Callable[[LabHost], object]) -> None:
-    """Call `action` for all hosts in parallel. If any call fails, raise the first error once all have finished."""
+    """Call `action` for all hosts in parallel. If any call fails, raise the first error after all calls have
+    finished.
+    """
     with ThreadPoolExecutor(max_workers=16) as pool:
         for future in [pool.submit(action, host) for host in hosts]:
             future.result()
@@ -195,8 +201,8 @@ def run_on_hosts(hosts: Iterable[LabHost], action: Callable[[LabHost], object]) 
 def wait_for_ssh(docker: DockerEngine, host: LabHost) -> None:
     """Wait until all users can log in to a host over SSH.
 
-    Raises LabError if the host stops or takes too long. The error shows the end of the host's console, or where to find
-    its log.
+    Raises LabError if the host stops or takes too long. The error quotes the end of the host's console, or says where
+    to find the host's log.
     """
     deadline = time.monotonic() + START_TIMEOUT
     while not _has_ssh(host.address):
@@ -209,7 +215,7 @@ def wait_for_ssh(docker: DockerEngine, host: LabHost) -> None:
             raise LabError("does not boot", where=host.name, fix=f"its console ends with: {console or '(nothing)'}")
         time.sleep(0.1)
 
-    # Until the end of the boot only root may log in (pam_nologin).
+    # Until the end of the boot, the file /run/nologin exists, and pam_nologin lets only root log in.
     wait = ["timeout", f"{START_TIMEOUT:.0f}", "sh", "-c", "while [ -e /run/nologin ]; do sleep 0.1; done"]
     if docker.exec(host.container, wait, timeout=2 * START_TIMEOUT).returncode:
         raise LabError(

@@ -77,9 +77,10 @@ Debian's packages enable these units, but mesosctl runs HAProxy and Unbound in u
 ALSO_BAKED = {Release.TRIXIE: ["docker-cli"]}
 """Additional packages for the baked image, which exist only in some releases."""
 MERGED_USR = Path("/usr/share/mmdebstrap/hooks/maybe-merged-usr")
-"""An mmdebstrap hook that lays out /usr as Debian's installer does.
+"""An mmdebstrap hook that lays out /usr as Debian's installer does, with /bin and /lib as links into /usr.
 
-Without the hook, apt would install a package that converts the old layout, and that package depends on perl.
+Without the hook, apt would install a package that converts the old layout, and that package would pull perl into the
+image.
 """
 
 
@@ -179,6 +180,8 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
             "I: extracting": "unpacking the base system",
             "I: installing": "installing packages",
         }
+        # The last three arguments are the release, the target directory, and `-`, which makes mmdebstrap read the apt
+        # sources from standard input.
         command = [mmdebstrap, "--mode=root", "--format=directory", "--variant=minbase", f"--aptopt={settings}"]
         command += [f"--hook-dir={MERGED_USR}"]
         command += [f"--include={','.join(SERVER_PACKAGES)}", source.release, str(root), "-"]
@@ -201,7 +204,7 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
 def remove_build_folder(folder: Path) -> None:
     """Delete the folder of a build.
 
-    File systems that a killed build left mounted in it, such as /proc, are unmounted first.
+    A killed build may have left file systems such as /proc mounted in the folder. These are unmounted first.
     """
     # The fifth field is the mount point.
     mounts = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]

@@ -1,8 +1,8 @@
 """Creates, finds and removes labs, which are groups of throw-away hosts that run as containers on this machine.
 
 A lab's containers, volumes and network carry the Docker label `mesosctl.lab=NAME`. Labs are found by this label, even
-if a crash left them half built, and nothing without the label is ever removed. Nothing here prints: each step is
-reported to the `progress` callback.
+if a crash has left them half built. Nothing without the label is ever removed. This module prints nothing, and reports
+each step to the `progress` callback instead.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ ff02::2\tip6-allrouters
 
 
 def list_labs() -> list[Lab]:
-    """Return all labs on this machine, including incomplete ones. Raises RefusedError if it cannot run labs."""
+    """Return all labs on this machine, even incomplete labs. Raises RefusedError if this machine cannot run labs."""
     docker = find_running_engine()
     return [_inspect_lab(docker, name) for name in _list_lab_names(docker)] if docker else []
 
@@ -77,17 +77,18 @@ def up(
     progress: Progress = lambda text: None,
     release: Release | UserImage = Release.BOOKWORM,
 ) -> Lab:
-    """Create a lab, wait until all its hosts answer over SSH, and return it.
+    """Create a lab, wait until all its hosts answer over SSH, and return the lab.
 
-    If a lab with this name and these parameters is already running, that lab is returned instead.
+    If a lab with this name and these parameters is already running, that lab is returned instead. `hosts` is the number
+    of hosts.
 
-    `hosts` is the number of hosts. A `BAKED` image has the cluster's packages preinstalled, and a `PLAIN` image does
-    not. `release` is the hosts' operating system: either a Debian release, or a Docker image that the user has chosen.
-    With the user's image, `image` is ignored and nothing is preinstalled.
+    Two arguments decide what the hosts run. `release` is the operating system. It is either a Debian release, or the
+    name of a Docker image that the user has chosen (`UserImage`). `image` is not the name of an image, but says what is
+    preinstalled. `BAKED` has the cluster's packages, and `PLAIN` does not. A `UserImage` is always treated as `PLAIN`.
 
-    Raises RefusedError if this machine cannot host the lab, or if an existing lab of this name differs, is incomplete
-    or has stopped hosts. Raises LabError if a host does not come up. May also raise UsageError, BuildError or
-    DockerError.
+    Raises RefusedError if this machine cannot host the lab. Also raises RefusedError if a lab of this name exists, but
+    has other parameters, is incomplete or has stopped hosts. Raises LabError if a host does not come up. May also raise
+    UsageError, BuildError or DockerError.
     """
     if not VALID_NAME.fullmatch(name):
         raise UsageError(
@@ -115,9 +116,9 @@ def up(
 
 
 def down(name: str) -> bool:
-    """Remove a lab, even an incomplete one, and return whether it existed.
+    """Remove a lab, even if it is incomplete, and return whether the lab existed.
 
-    If mesosctl started a private Docker engine for labs, that engine is stopped with the last lab.
+    If mesosctl started a private Docker engine for labs, that engine is stopped when the last lab is removed.
     """
     # `find_running_engine` raises RefusedError for any user but root. Call it before taking the lock, which would fail
     # with a less helpful error.
@@ -125,9 +126,9 @@ def down(name: str) -> bool:
         lab_state(name).remove()
         return False
 
-    # Look the engine up again under the lock, because the removal of another lab may have stopped it meanwhile. The
-    # lock also keeps other processes from stopping the engine while it removes our network. An engine that is stopped
-    # at that moment cannot start again.
+    # Look the engine up again under the lock, because the removal of another lab may have stopped the engine meanwhile.
+    # The lock also keeps other processes from shutting the engine down while this function removes the lab's network.
+    # If dockerd is shut down in the middle of that removal, it cannot start again.
     with hold_machine_lock("labs", lambda: None):
         docker = find_running_engine()
         exists = docker is not None and name in _list_lab_names(docker)
@@ -203,8 +204,8 @@ def _start_host_container(
 ) -> None:
     """Create and start the container of a host.
 
-    The container gets all available capabilities and its own control groups. It also gets a volume for the Docker
-    engine that runs inside it.
+    The container gets all available capabilities and its own control groups. The host will run a Docker engine of its
+    own, so the container also gets a volume for that engine's data.
     """
     labels = {**lab_labels, f"{LABEL}.host": host.name, f"{LABEL}.address": host.address}
     volume = f"type=volume,source={host.container},target=/var/lib/docker,volume-label={LABEL}={lab}"
@@ -239,8 +240,8 @@ def _start_host_container(
 def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
     """Replace the /etc/hosts that Docker wrote with the file that a Debian or Ubuntu installer would write.
 
-    Docker's file resolves the host's own name to its network address, whereas real machines often resolve it to
-    127.0.1.1. With Docker's file, a lab would hide the problems that this causes.
+    Docker's file resolves the host's own name to its network address. Real machines often resolve their own name to
+    127.0.1.1, which causes problems for a cluster. With Docker's file, a lab would hide those problems.
     """
     content = INSTALLERS_HOSTS_FILE.format(name=host.name)
     script = "cat >/etc/hosts && chmod 0644 /etc/hosts"
@@ -268,6 +269,8 @@ def _check_reusable(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
 
 def _inspect_lab(docker: DockerEngine, name: str) -> Lab:
     """Return the lab with this name, as the labels and states of its containers describe it."""
+    # A Go template that makes `docker ps` print each container's name, its state and four of our labels, separated by
+    # tabs.
     row_format = "\t".join(
         [
             "{{.Names}}",
@@ -297,7 +300,7 @@ def _inspect_lab(docker: DockerEngine, name: str) -> Lab:
 
 
 def _list_lab_names(docker: DockerEngine) -> list[str]:
-    """Return the names of all labs, including those of which only a volume or a network is left."""
+    """Return the names of all labs. A lab counts even if only its volumes or its network are left."""
     names: set[str] = set()
     for command in (["ps", "--all"], ["volume", "ls"], ["network", "ls"]):
         label_format = f'{{{{.Label "{LABEL}"}}}}'

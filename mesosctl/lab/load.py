@@ -1,7 +1,7 @@
 """Copies Docker images from this machine to the hosts of a lab, for `mesosctl lab load`.
 
-A lab's hosts are containers on this machine, and each runs its own Docker engine. They cannot reach a registry, so they
-get their images this way.
+A lab's hosts are containers on this machine, and each host runs its own Docker engine. The hosts cannot reach a
+registry, so their images have to be copied.
 """
 
 from __future__ import annotations

@@ -23,9 +23,10 @@ CAP_SYS_RESOURCE = 24
 """The capability's bit number in linux/capability.h."""
 MAX_INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_PER_HOST = 9
-"""How many inotify instances a lab host needs. They all count towards the limit for root on this machine.
+"""How many inotify instances are reckoned for each lab host. They all count towards root's limit on this machine.
 
-A host's systemd, D-Bus, logind and containerd take 8, and a login briefly takes one or two more.
+A host's systemd, D-Bus, logind and containerd take 8 instances permanently. The ninth is a reserve for logins. A login
+takes one or two instances, but only briefly, and the hosts share their reserves.
 """
 
 
@@ -48,8 +49,8 @@ def read_usable_resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
     """Return this machine's resolv.conf for use on lab hosts, or "" if the hosts could not reach its name servers.
 
     A container cannot reach a name server at this machine's loopback address. If the result is "", the hosts fall back
-    to Docker's own name server. That is less realistic: Docker resolves the names of the lab's hosts, and most real
-    name servers would not.
+    to Docker's own name server. That fallback is less realistic, because Docker resolves the names of the lab's hosts,
+    and most real name servers would not.
     """
     for file in files:
         text = file.read_text() if file.exists() else ""

@@ -1,8 +1,8 @@
 """The files and locks of labs, which are groups of throw-away hosts that run as containers on this machine.
 
-Each lab has a folder that only root can read, with its SSH key, its hosts' public keys and its inventory. The list of a
-lab's hosts is not stored here. It is read from the labels of the Docker containers, which are correct even after a
-crash.
+Each lab has a folder that only root can read, with the lab's SSH key, its hosts' public keys and its inventory. The
+list of a lab's hosts is not stored in a file. That list comes from the labels of the Docker containers, which are
+correct even after a crash.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class LabState:
 
 
 def lab_state(name: str) -> LabState:
-    """Return the paths of a lab's files. They are in the same folder tree in which mesosctl stores clusters' state."""
+    """Return the paths of a lab's files. The lab's folder is below mesosctl's usual folder for local state."""
     return LabState(state_home() / "labs" / name)
 
 
