@@ -1,17 +1,17 @@
 """The main program of mesos-names, the service on each agent host that gives apps DNS names and virtual IPs (VIPs).
 
-The controller starts three programs:
+A VIP is one fixed address for all the tasks of an app. This program, the *controller*, starts three others:
 
-- The DNS forwarder, also called the resolver, receives the DNS queries of Mesos tasks.
-- unbound holds the cluster's DNS records.
-- HAProxy passes connections to a VIP on to the app's tasks.
+- The DNS forwarder receives the DNS queries of Mesos tasks. It is also called the *resolver*.
+- unbound, a DNS server, holds the cluster's DNS records.
+- HAProxy accepts the connections to each VIP, and passes them on to the app's tasks.
 
 Each program has a wrapper whose method `serve` starts the program or updates its configuration. The controller calls
-`serve` whenever Marathon's apps, the settings or the host's DNS configuration change. It also writes resolv.conf
-files, which are mounted over /etc/resolv.conf in the tasks.
+`serve` whenever Marathon's apps, the settings or the host's DNS configuration change. The controller also writes
+resolv.conf files, which are mounted over /etc/resolv.conf in the tasks.
 
-Problems are written to `status.json`, which `mesosctl status` reads. A problem of the service as a whole is a
-`NamesFinding`: a message, and a code from the enum `NamesTrouble`.
+Problems are written to `status.json`, which `mesosctl status` reads. A problem of the service as a whole is called a
+*finding*. It has a message, and a code from the enum `NamesTrouble`.
 """
 
 from __future__ import annotations
@@ -84,11 +84,11 @@ class NamesController:
         """Whether the resolver answers, so that tasks should use it."""
         self._unreachable_tasks: set[Upstream] = set()
         self._state_at_last_mount: tuple[bool, _FileIdentity | None] | None = None
-        """`_is_serving` and the identity of the host's resolv.conf, at the time when the tasks' mounts were last
+        """The value of `_is_serving` and the identity of the host's resolv.conf when the tasks' mounts were last
         updated.
         """
         self._last_errors = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
-        """The error messages of the last update, the last reload of files, and the last save. Each is empty after a
+        """The error messages of the last `_update`, `_reload_files` and `_save_known_names`. Each is "" after a
         success.
         """
         self._status_writer = StatusWriter()
@@ -126,7 +126,7 @@ class NamesController:
             for loop_task in finished:
                 loop_task.result()  # raises the exception of a loop that has failed
         finally:
-            # Let a running update finish. Signalling HAProxy in the middle of a reload could kill it, and with it all
+            # Let a running update finish. A signal in the middle of a reload could kill HAProxy, and so break all
             # connections.
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._updating.acquire(), STOP_SECONDS)
@@ -174,14 +174,16 @@ class NamesController:
     def _build_records(self) -> records.Records:
         """Return all DNS records of the cluster. As a side effect, assign addresses to new VIPs.
 
-        An app's records are cached, and built again only if the app, the host addresses or the settings have changed.
+        An app's records are cached. They are built again only if the app, the host addresses or the settings have
+        changed.
         """
         feed, known, settings = self._feed, self._feed.known, self._settings
         inputs = (known.hosts, settings, feed.unresolved)
         if inputs != self._inputs_of_cached_records:
             self._inputs_of_cached_records, self._records_by_app = inputs, {}
-            # The feed resolves every host that `feed.address_of` was asked about. Make it forget them, since some may
-            # no longer be needed. Rebuilding all records below registers the needed hosts again.
+            # The feed keeps resolving every host name that was ever passed to `feed.address_of`. Some hosts may no
+            # longer be needed, so make the feed forget all hosts. Rebuilding all records below passes the needed hosts
+            # again.
             feed.forget_hosts()
 
         # The feed creates a new object whenever an app changes. So if the object is the same, the cached records are
@@ -206,7 +208,8 @@ class NamesController:
     def _build_vip_routes(self) -> Iterator[tuple[str, IngressRoute]]:
         """Yield the address and the HAProxy route for each port of each VIP.
 
-        Apps that share a VIP's name and port are merged into one route. Tasks on unresolved hosts are left out.
+        A route lists the tasks ("upstreams") that get the port's connections. If several apps use the same VIP name and
+        port, their tasks are merged into one route. Tasks on hosts without a known address are left out.
         """
         known, address_of = self._feed.known, self._feed.address_of
         vips = (vip for app in known.apps.values() for vip in app.vips if vip.name in known.vips)
@@ -229,8 +232,8 @@ class NamesController:
         reachable = self._network.containers_reach_resolver
         resolv_conf.publish(settings, self._host_dns, serving=self._is_serving, reachable=reachable)
 
-        # Mount again if the host has replaced its own resolv.conf, because the kernel then detaches the mounts over
-        # that file in all tasks.
+        # The host may have replaced its own resolv.conf with a new file. The kernel then detaches the mounts over the
+        # old file in all tasks, so they must be made again.
         mount_state = (self._is_serving, _get_file_identity(settings.resolv_conf))
         if mount_state != self._state_at_last_mount:
             namespaces.mount_resolv_conf(settings.run_dir, serving=self._is_serving)
@@ -256,7 +259,7 @@ class NamesController:
             await asyncio.sleep(_FILE_POLL_SECONDS)
 
     async def _reload_files(self) -> None:
-        """Read the host's DNS configuration and the settings again, and apply them. An error is kept for the status
+        """Read the host's DNS configuration and the settings again, and apply them. Keep any error for the status
         file.
         """
         try:
@@ -276,8 +279,8 @@ class NamesController:
     async def _monitor_health(self) -> None:
         """Periodically probe the network, save the known names, retry failed updates, and write the status file.
 
-        Normally a task's resolv.conf lists only the resolver. So while the resolver does not answer, the file is
-        changed to list the host's DNS servers. Otherwise the tasks could not resolve any name.
+        Normally a task's resolv.conf lists only the resolver. If the resolver does not answer, the tasks cannot resolve
+        any name. So the file then lists the host's DNS servers instead.
         """
         while True:
             await self._network.check_and_repair(self._host_dns.bridge_networks, has_vips=self._balancer.has_vips)
@@ -322,8 +325,8 @@ class NamesController:
         for host in self._feed.unresolved:
             yield NamesFinding(NamesTrouble.UNRESOLVED_HOST, f"cannot resolve the host {host}")
 
-        # While Marathon is unreachable, the list of tasks is out of date, and these tasks may simply have exited. So do
-        # not report them.
+        # `_feed.trouble` is set while Marathon cannot be reached. The list of tasks is then out of date, and the
+        # unreachable tasks may simply have exited. So do not report them.
         if self._unreachable_tasks and not self._feed.trouble:
             first, *others = sorted(self._unreachable_tasks, key=lambda upstream: upstream.task)
             message = f"VIPs cannot reach the task {first.task} at {first.host}:{first.port}"
@@ -372,8 +375,9 @@ def _get_file_identity(path: str | Path) -> _FileIdentity | None:
 
 
 def _stop_leftover_programs(run_dir: str) -> None:
-    """Stop the programs that a killed controller left behind. unbound is killed, and HAProxy is told to stop
-    listening.
+    """Stop the programs that an earlier controller left behind when it was killed.
+
+    unbound is killed. HAProxy gets SIGUSR1, which makes it stop listening but finish its connections.
     """
     # Each program is recognized by the configuration file on its command line.
     signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
@@ -398,7 +402,8 @@ def main() -> NoReturn:
     settings_file = parser.parse_args().settings
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     os.umask(0o022)  # unbound and tasks read their files as other users
-    # Hide systemd's notification socket from HAProxy, which would report itself as the service's main process.
+    # Move systemd's notification socket to another variable, to hide it from HAProxy. HAProxy would otherwise report
+    # itself to systemd as the service's main process.
     os.environ["MESOS_NOTIFY_SOCKET"] = os.environ.pop("NOTIFY_SOCKET", "")
 
     async def serve() -> NoReturn:

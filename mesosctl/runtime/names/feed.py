@@ -1,7 +1,8 @@
 """Keeps a local copy of the DNS names and virtual IPs (VIPs) of Marathon's apps, for the service mesos-names.
 
 `NameFeed` long-polls Marathon's `/v2/names`, and resolves the host names in the answers to IP addresses. It also saves
-all of this to disk, so that the service can answer after a restart even while Marathon is unreachable.
+the names and addresses to disk. After a restart, the service can therefore answer DNS queries even while Marathon is
+unreachable.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from mesosctl.shared.marathon_model.names import NamedApp, NamesAnswer, Relative
 
 _RETRY_SECONDS = 0.5
 _LOOKUP_SECONDS = 60.0
-"""How long the address of a host is used before its name is looked up again."""
+"""How long the address of a host is used before the host's name is looked up again."""
 _NO_STATE_MESSAGE = "Marathon has no state at all, so the last names are kept; deploying any app replaces them"
 _replace = msgspec.structs.replace
 
@@ -38,7 +39,7 @@ class KnownNames(msgspec.Struct):
     """Everything that the service knows about the cluster's names. It is stored in `names.json`."""
 
     apps: dict[str, NamedApp] = {}
-    """The apps by id. Their VIPs list only the tasks that should get traffic."""
+    """The apps by id. Each app's VIPs list only the tasks that should get traffic."""
     master: tuple[str, PortNumber] | None = None
     """The host and port of the leading master."""
     marathon: tuple[str, PortNumber] | None = None
@@ -72,11 +73,12 @@ class NameFeed(MarathonFollower):
         self._file = Path(settings().work_dir) / "names.json"
         self._saved = b""
         self._writer = ThreadPoolExecutor(1)
-        """The thread that writes `names.json`. With a single thread, the last write at shutdown cannot overtake an
-        earlier write.
+        """The thread that writes `names.json`.
+
+        A single thread keeps the writes in order, so that an earlier write cannot overwrite the last one at shutdown.
         """
         self._needed_hosts: set[str] = set()
-        """The host names that `address_of` has been asked about. `look_up_hosts` keeps resolving them."""
+        """The host names that have been passed to `address_of`. `look_up_hosts` keeps resolving these names."""
         self._has_new_host = asyncio.Event()
         self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
 
@@ -95,7 +97,7 @@ class NameFeed(MarathonFollower):
         return sorted(host for host in self._needed_hosts if self.known.hosts.get(host) == "")
 
     def forget_hosts(self) -> None:
-        """Stop resolving all hosts. A host is resolved again once `address_of` is asked about it."""
+        """Stop resolving all hosts. A host is resolved again once it is passed to `address_of`."""
         self._needed_hosts = set()
 
     async def look_up_hosts(self) -> None:
@@ -111,7 +113,7 @@ class NameFeed(MarathonFollower):
             addresses = zip(due, await asyncio.gather(*map(_look_up, due)), strict=True)
             next_lookup_at |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
 
-            # Replace the dict instead of modifying it. The controller keeps the previous dict, and detects changes by
+            # Replace the dict instead of modifying it. `controller.py` keeps the previous dict, and detects changes by
             # comparing the two.
             self.known.hosts = hosts | {host: address or hosts.get(host, "") for host, address in addresses}
             if self.known.hosts != hosts:
@@ -127,10 +129,10 @@ class NameFeed(MarathonFollower):
             self._saved = content
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        """Wait for Marathon's next answer, apply it, and return its digest.
+        """Wait for Marathon's next answer, apply the answer, and return its digest.
 
-        `digest` identifies the previous answer. Marathon holds the request until it has something newer, or until a
-        timeout.
+        `digest` is a hash that identifies the previous answer. Marathon does not respond until it has something newer,
+        or until a timeout.
         """
         answer = await self._fetch_next_answer(session, url, "/v2/names", digest, NamesAnswer)
         if answer.digest != digest:
@@ -143,13 +145,14 @@ class NameFeed(MarathonFollower):
         known = self.known
         known.master, known.marathon = answer.master or known.master, answer.marathon or known.marathon
 
-        # `blank` means that Marathon has no stored state at all. It may have lost its data, so keep serving the last
-        # names.
+        # `blank` means that Marathon has no stored state at all. Marathon may have lost its data, so keep serving the
+        # last names.
         if answer.blank and known.apps:
             self.trouble = _NO_STATE_MESSAGE
             return
 
-        # While Marathon had no state, the old apps were kept. The first answer after that replaces all of them.
+        # A `complete` answer lists all apps. The first answer after a blank one must replace all apps too, because the
+        # old apps were kept while Marathon had no state.
         replaces_all_apps = answer.complete or self.trouble == _NO_STATE_MESSAGE
         apps = {} if replaces_all_apps else dict(known.apps)
         for id, raw in answer.apps.items():

@@ -1,15 +1,17 @@
 """The DNS forwarder of mesos-names, the service for the cluster's DNS names. Mesos tasks use it as their name server.
 
 The forwarder passes queries for the cluster's zones to the DNS server unbound, and all other queries to the host's DNS
-servers. It runs as a separate process, so that it needs no privileges and is not delayed by the *controller*, the main
-process of mesos-names. The controller opens the sockets for the forwarder, and sends rules as lines of JSON to the
-forwarder's standard input.
+servers. The forwarder runs as a separate process, so that it needs no privileges and is not delayed by the
+*controller*, the main process of mesos-names. The controller opens the sockets for the forwarder, and sends rules as
+lines of JSON to the forwarder's standard input.
 
 The forwarder keeps running for a while after the controller has exited. Some programs do not reread resolv.conf, and
-keep querying the forwarder during a restart of mesos-names. They can thus still resolve names outside the cluster.
+keep querying the forwarder during a restart of mesos-names. Those programs can thus still resolve names outside the
+cluster.
 
-dnsmasq and unbound cannot do this job. dnsmasq either waits for a failing server, or loses the answers of the servers
-that are listed after it. unbound sends a new query for each link of a CNAME chain, and discards late answers.
+Why not let dnsmasq or unbound forward the queries? dnsmasq either waits for a failing server, or loses the answers of
+the servers that are listed after the failing one. unbound sends a new query for each link of a CNAME chain, and
+discards late answers.
 """
 
 from __future__ import annotations
@@ -35,7 +37,8 @@ from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, read_m
 MAX_QUERIES = 2000
 """The limit of concurrent queries to one list of servers. Further queries are dropped.
 
-Each list has its own limit, so that unresponsive servers cannot crowd out queries for the cluster's names.
+Each list has its own limit. So queries that wait for unresponsive outside servers cannot crowd out the queries for the
+cluster's names.
 """
 MAX_CONNECTIONS = 200
 _USER = "unbound"
@@ -51,9 +54,9 @@ class ForwardingRules(msgspec.Struct, frozen=True, kw_only=True):
     zones: tuple[str, ...]
     """The cluster's own DNS zones, such as `mesos`."""
     authority: str
-    """The address of unbound, which answers the queries for `zones`."""
+    """The address of unbound, the authoritative server for `zones`."""
     port: int
-    """The port of all upstream servers."""
+    """The port of all the servers that queries are forwarded to."""
     clients: dict[str, tuple[str, ...]]
     """The networks that may send queries, each with the DNS servers to use for names outside of `zones`."""
 
@@ -230,7 +233,7 @@ async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
 def _is_tcp_port_free(address: tuple[str, int]) -> bool:
     """Return whether the TCP port can be bound.
 
-    It cannot be bound once a new forwarder listens on it, or if the host has lost the IP address.
+    Binding fails once a new forwarder listens on the port, and also if the host has lost the IP address.
     """
     with socket.socket() as probe, contextlib.suppress(OSError):
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

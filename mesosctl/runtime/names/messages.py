@@ -1,7 +1,7 @@
 """Parses and builds the header and the question of DNS messages (RFC 1035).
 
-This is for mesos-names, the service for the cluster's DNS names. Its forwarder and its health probes need nothing else
-from a message, so records are passed on unparsed.
+This is for mesos-names, the service for the cluster's DNS names. The service's forwarder and health probes need only
+those two parts of a message, so the records are passed on unparsed.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class ResponseCode(IntEnum):
 
 
 class DnsHeader(NamedTuple):
-    """The header of a DNS message. The last four fields are the numbers of entries in its sections."""
+    """The header of a DNS message. The last four fields count the entries in the message's four sections."""
 
     id: int
     flags: int
@@ -55,7 +55,7 @@ class DnsHeader(NamedTuple):
 
     @property
     def is_referral(self) -> bool:
-        """Whether this response has no answer because the server is neither authoritative nor recursive."""
+        """Whether the server has no answer, because it is not authoritative for the name and does not recurse."""
         return self.code == ResponseCode.NOERROR and not (
             self.answers or self.flags & (_AUTHORITATIVE | _RECURSION_AVAILABLE | _TRUNCATED)
         )

@@ -1,12 +1,13 @@
 """Resolves one DNS query through a list of upstream name servers, for the DNS forwarder of mesos-names.
 
 Messages are passed on unchanged, and nothing is cached. For a Mesos task, lookups through the forwarder must work as
-well as direct lookups with either C library. glibc asks the servers in order, which matters because a later server may
-not know a company's internal names. musl asks all servers at once, so it never waits for a server that is down.
+well as direct lookups, whether the task uses glibc or musl. glibc asks the servers in order, which matters because a
+later server may not know a company's internal names. musl asks all servers at once, so it never waits for a server that
+is down.
 
-This module combines the two methods. It asks the next server as soon as the previous server has failed or is late. A
-positive answer is returned at once. A denial ("no such name or record") is returned only after the servers earlier in
-the list have had time to answer. A server that answers nothing at all is called "silent", and is asked last.
+This module combines the two methods. The next server is asked as soon as the previous server has failed or is late. A
+positive answer is returned at once. A *denial* ("no such name or record") is returned only after the servers earlier in
+the list have had time to answer. A server that answers nothing at all is called *silent*, and is asked last.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ class NameServer:
             return query.make_error_response(ResponseCode.SERVFAIL)
 
     def start_probing(self) -> None:
-        """Start to probe the server in the background, because it was late with a reply."""
+        """Start to send test queries ("probes") to the server in the background. Call this if a reply is late."""
         if self._probing is None or self._probing.done():
             self._probing = keep_running(self._probe)
 
@@ -74,7 +75,9 @@ class NameServer:
             self._probing.cancel()
 
     async def _probe(self) -> None:
-        """Send test queries until the server answers. It counts as silent once several queries have gone unanswered."""
+        """Send test queries until the server answers. Mark the server silent once several queries have gone
+        unanswered.
+        """
         unanswered = 0
         while not await self._answers_probe():
             unanswered += 1
@@ -147,7 +150,7 @@ class _Lookup:
         self._started = time.monotonic()
 
     async def wait_for_best_reply(self) -> bytes:
-        """Ask more and more servers until a reply can be returned. After a denial, no further server is asked."""
+        """Ask one server after another until a reply can be returned. After a denial, no further server is asked."""
         while (reply := self._choose_reply()) is None:
             has_denial = any(kind is _ReplyKind.DENIAL for kind, _ in self._collect_replies())
             if len(self._attempts) < len(self._servers) and not has_denial:
@@ -184,6 +187,7 @@ class _Lookup:
         for kind, reply in replies:
             if kind is _ReplyKind.DENIAL and not self._awaits_earlier_server():
                 return reply
+        # There is no answer and no denial to return. So if every server has replied, all replies are failures.
         have_all_failed = len(replies) == len(self._servers)
         if not have_all_failed:
             return None
@@ -194,6 +198,8 @@ class _Lookup:
         """Return whether to hold a denial back, because a server that was asked earlier may still answer in time."""
         if time.monotonic() - self._started >= DENIAL_SECONDS:
             return False
+        # Go through the servers in the order in which they were asked, up to the first denial. Wait if any of them has
+        # not replied yet, unless that server is silent.
         for server, attempt in self._attempts.items():
             if not attempt.done():
                 if not server.is_silent:
@@ -209,8 +215,8 @@ def _classify_reply(reply: bytes, query: DnsQuery) -> _ReplyKind:
         return _ReplyKind.FAILURE
     if header.code == ResponseCode.NXDOMAIN:
         return _ReplyKind.DENIAL
-    # An empty reply for AAAA counts as an answer, so that it is not held back. Most names have no IPv6 address, and
-    # clients wait for that reply even when they already have the IPv4 address.
+    # An empty reply for AAAA counts as an answer instead of a denial, so that it is not held back. Most names have no
+    # IPv6 address, and clients wait for the AAAA reply even when they already have the IPv4 address.
     if header.answers or header.is_truncated or query.type == messages.TYPE_AAAA:
         return _ReplyKind.ANSWER
     return _ReplyKind.DENIAL

@@ -1,6 +1,6 @@
 """Runs code inside the Linux namespaces of Mesos tasks, for mesos-names, the service for the cluster's DNS names.
 
-The service uses this to mount its resolv.conf into running tasks, and to probe DNS from the network of a container. No
+The service does this to mount its resolv.conf into running tasks, and to test DNS from the network of a container. No
 program is executed in those namespaces. Instead, a short-lived thread enters a namespace with setns(2) and makes the
 system calls.
 
@@ -37,8 +37,8 @@ def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
 
     `serving` is whether the service's DNS resolver works.
 
-    NetworkManager and dhclient replace the host's resolv.conf by renaming a new file over it. The kernel then detaches
-    the mounts in the tasks, so this function must be called again.
+    Call this again whenever the host's resolv.conf has been replaced. NetworkManager and dhclient replace that file by
+    renaming a new file over it, and the kernel then detaches the mounts in the tasks.
     """
     folder = Path(run_dir, published.FOLDER).resolve()
     service_file = str(folder / published.HOST_FILE)
@@ -78,10 +78,11 @@ def run_in_container_networks(work: Callable[[], T]) -> Iterator[T]:
 
 
 def _iter_task_namespaces(folder: Path) -> Iterable[int]:
-    """Yield a file descriptor for the mount namespace of each task. Each is closed when the iteration continues.
+    """Yield a file descriptor for the mount namespace of each task. It is valid only until the iteration continues.
 
-    The Mesos agent marks the namespaces of tasks by mounting `folder` in them. A task may create further mount
-    namespaces inside a user namespace of its own. They inherit the mark, but are skipped.
+    The Mesos agent mounts `folder` in the mount namespace of each task, which marks the namespace as a task's. A task
+    may create further mount namespaces inside a user namespace of its own. These inner namespaces inherit the mark, but
+    are skipped.
     """
     seen_inodes = {os.stat("/proc/self/ns/mnt").st_ino}  # the service's own namespace is skipped
     own_user_namespace = os.stat("/proc/self/ns/user")

@@ -1,8 +1,8 @@
 """Checks that tasks can reach the DNS resolver and the virtual IPs (VIPs) of mesos-names, and repairs the network.
 
-mesos-names is the service on each agent host that gives apps DNS names. It calls `NetworkWatch.check_and_repair` every
-few seconds. That method runs the tests in `probes`, restores missing routes and firewall rules with a shell script, and
-keeps the results for the service's status file.
+mesos-names is the service on each agent host that gives apps DNS names. The service calls
+`NetworkWatch.check_and_repair` every few seconds. That method runs the tests ("probes") of `probes.py`, and restores
+missing routes and firewall rules with a shell script. It keeps the results for the service's status file.
 """
 
 from __future__ import annotations
@@ -25,11 +25,13 @@ _REPAIR_SECONDS = 10
 
 
 class NetworkWatch:
-    """The latest results of the network probes."""
+    """Runs the network probes and the repairs, and keeps the latest results."""
 
     def __init__(self, settings: NamesSettings, script: Path) -> None:
-        """`script` is the shell script that creates the network when the service starts. It can also repair the
-        network.
+        """Start with the assumption that the network works.
+
+        `script` is the shell script that creates the network when the service starts. With the argument `repair`, the
+        script restores what is missing.
         """
         self._settings, self._script = settings, script
         self._has_routes = self._vip_answers = True
@@ -71,7 +73,8 @@ class NetworkWatch:
 
         await self._restore_routes()
 
-        # An address is probed only if its route exists. Otherwise the probe could leave the host.
+        # Probe an address only if the host has the route to it. Otherwise the probe would follow the default route, and
+        # could leave the host.
         self.resolver_answers = probes.has_address(self._settings) and await self._run_probe(probes.resolver_answers)
         can_try_vip = has_vips and self._has_routes
         self._vip_answers = not can_try_vip or await self._run_probe(probes.vip_answers)
@@ -95,7 +98,9 @@ class NetworkWatch:
         self._has_routes = probes.has_routes(self._settings)
 
     async def _probe_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:
-        """Find out what bridge containers can reach. If they reach nothing, repair the network and probe again."""
+        """Find out what the containers on Docker's bridges can reach. If nothing, repair the network and probe
+        again.
+        """
         reach = await asyncio.to_thread(
             probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip
         )

@@ -1,11 +1,11 @@
 """Health probes for the DNS resolver and the virtual IPs (VIPs) of mesos-names, the service for apps' DNS names.
 
-The probes make the requests that a Mesos task would make, from the host and from inside Docker containers. No app is
-contacted: the VIP probe goes to a special address where HAProxy itself answers. `network_watch` runs these blocking
-functions and acts on the results.
+The probes make the requests that a Mesos task would make, from the host and from inside Docker containers. HAProxy
+serves the VIPs. The VIP probe contacts no app, but goes to a special VIP where HAProxy itself answers.
+`network_watch.py` runs these blocking functions and acts on the results.
 
-The VIPs normally listen in a network namespace (`settings.namespace`). A virtual link connects that namespace to the
-host. If no namespace is configured, there is no address or route to check.
+HAProxy normally listens in a network namespace (`settings.namespace`), and a virtual link connects that namespace to
+the host. If no namespace is configured, there is no address or route to check.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _PAUSE_SECONDS = 0.1
 _CONTAINERS_TO_PROBE = 2
 _DEFAULT_BRIDGE = Path("/sys/class/net/docker0")
 _NO_NETWORK_ERRNOS = (errno.ENETUNREACH, errno.EPERM)
-"""The errors that occur in a container that has no network, or has a firewall of its own."""
+"""The errors that occur in a container that has no network, or whose own firewall blocks the probe."""
 
 
 class ContainerReach(Enum):
@@ -53,8 +53,9 @@ def has_address(settings: NamesSettings) -> bool:
 def has_routes(settings: NamesSettings) -> bool:
     """Return whether the host has both routes that the VIPs need.
 
-    The first route sends the VIPs' traffic over the link to their namespace. The second is a reject route for a wider
-    network. It keeps that traffic from leaving the host if the link goes down.
+    The first route sends the VIPs' traffic over the link to HAProxy's namespace. The second is a reject route for a
+    wider network. If the link goes down, the first route disappears, and the reject route keeps the VIPs' traffic from
+    leaving the host.
     """
     if not settings.namespace:
         return True
@@ -73,10 +74,10 @@ def vip_answers(settings: NamesSettings) -> bool:
 
 
 def bridge_is_cut_off() -> bool:
-    """Return whether docker0 has containers attached, but has lost its IP network.
+    """Return whether docker0 has containers attached, but the host has lost its route to docker0's IP network.
 
-    `probe_from_containers` cannot detect this. It recognizes containers by the IP networks of the bridges, so it would
-    overlook the containers on such a bridge.
+    `probe_from_containers` cannot detect this state. That function recognizes containers by the IP networks of the
+    bridges, so it would overlook the containers on such a bridge.
     """
     try:
         socket.if_nametoindex(_DEFAULT_BRIDGE.name)  # /sys may show another network namespace
@@ -94,6 +95,8 @@ def probe_from_containers(settings: NamesSettings, bridge_networks: Sequence[str
     """
 
     def probe() -> ContainerReach:
+        # This runs inside one container's network namespace. The container is on one of Docker's bridges if its own
+        # address is in `bridge_networks`.
         source = routing.find_source_address(settings.address)
         if not source or not any(IPv4Address(source) in IPv4Network(network) for network in bridge_networks):
             return ContainerReach.UNKNOWN

@@ -1,9 +1,10 @@
 """Builds the cluster's DNS records: A, AAAA and SRV records for apps, virtual IPs (VIPs), masters and agents.
 
-The names follow the scheme of Mesos-DNS. Apps are in `DOMAIN`, which is `marathon.mesos`.
+The names follow the scheme of Mesos-DNS, an older DNS server for Mesos. Apps are in `DOMAIN`, which is
+`marathon.mesos`.
 
-The records are written to the configuration of the DNS server unbound without escaping. That is safe because every part
-of a record is an IP address, or was validated when it was decoded.
+The records are written into the configuration of the DNS server unbound without escaping. That is safe because every
+part of a record is either an IP address, or was validated when Marathon's answer or the settings were decoded.
 """
 
 from __future__ import annotations
@@ -29,10 +30,10 @@ _AGENT_DOMAIN = "marathon.slave.mesos"
 
 
 def build_app_records(app: NamedApp, address_of: AddressOf) -> Records:
-    """Return the address and SRV records of an app and its tasks. Tasks on unresolved hosts are left out.
+    """Return the address and SRV records of an app and its tasks. Tasks on hosts without a known address are left out.
 
-    Mesos-DNS gives a task's own address under `marathon.mesos`, and its agent's address under `marathon.slave.mesos`.
-    Here a task always has its agent's address, so both domains get the same records.
+    Mesos-DNS gives a task's own address under `marathon.mesos`, and the address of the task's agent under
+    `marathon.slave.mesos`. Here a task's address is always its agent's address, so both domains get the same records.
     """
 
     def iter_records(domain: str) -> Iterator[tuple[str, str]]:
@@ -93,9 +94,9 @@ def _format_srv(target: str, port: int) -> str:
 
 
 def _group_by_name(pairs: Iterable[tuple[str, str]]) -> Records:
-    """Group (name, data) pairs by name, and drop names with a label of more than 63 characters.
+    """Group (name, data) pairs by name, and drop names with a label of more than 63 characters, the limit of DNS.
 
-    The underscore that an SRV name adds can make a valid label too long.
+    Such labels can arise because an SRV name puts an underscore before a label that is itself valid.
     """
     records: dict[str, set[str]] = {}
     for name, data in pairs:

@@ -1,8 +1,8 @@
 """Reads the DNS configuration of the host and of Docker, and writes the resolv.conf files that Mesos tasks use.
 
 This is part of mesos-names, the service for the cluster's DNS names. While the service's DNS resolver works, the files
-point tasks to the resolver. Otherwise they list the servers that tasks would use without the service. There is one file
-for tasks in the host's network, and one for containers on a Docker bridge. The imported module `published` has the
+point tasks to the resolver. Otherwise the files list the servers that tasks would use without the service. There is one
+file for tasks in the host's network, and one for containers on a Docker bridge. The imported module `published` has the
 names of the files.
 """
 
@@ -21,7 +21,10 @@ from mesosctl.runtime.names import published, routing
 from mesosctl.runtime.names.settings import NamesSettings
 
 UPLINK_FILES = ("/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf")
-"""The files that list the real DNS servers if the host uses a stub resolver. Bridge containers cannot reach a stub."""
+"""The files that list the real DNS servers if the host's resolv.conf names a local stub resolver.
+
+A stub listens on loopback, where containers on a bridge cannot reach it.
+"""
 _DEFAULT_BRIDGE = "docker0"
 _BRIDGE = re.compile(r"docker_gwbridge|br-[0-9a-f]{12}")
 """Matches the names of Docker's other bridges."""
@@ -61,22 +64,21 @@ class HostDns(NamedTuple):
     host: ResolvConf
     bridge: ResolvConf
     docker_has_dns_servers: bool
-    """Whether Docker's `dns` setting lists servers. If so, containers' queries go to those servers, not to the
-    host's.
-    """
+    """Whether Docker's `dns` setting lists servers. If so, containers use those instead of the host's servers."""
     bridge_networks: tuple[str, ...]
     """The IP networks of Docker's bridges."""
     knows_default_bridge: bool
     """Whether Docker's default bridge was found.
 
-    It is not found if an option on dockerd's command line selects a different default bridge, because only daemon.json
-    is read. That bridge is then missing from `bridge_networks`, and the resolver would refuse the queries of its
-    containers.
+    Only Docker's daemon.json is read. So the default bridge is not found if an option on dockerd's command line selects
+    another bridge. That bridge is then missing from `bridge_networks`, and the resolver would refuse the queries of the
+    containers on it.
     """
 
     def servers_by_client(self, resolver: str) -> dict[str, tuple[str, ...]]:
-        """Return the networks that may query the resolver, each with the servers to use for names outside the
-        cluster.
+        """Return the networks that may query the resolver, each with the DNS servers for names outside the cluster.
+
+        `resolver` is the resolver's own address, which is also the source address of queries from the host.
         """
         own_network = "127.0.0.0/8" if ipaddress.ip_address(resolver).is_loopback else f"{resolver}/32"
         for_containers = self.bridge.servers if self.docker_has_dns_servers else self.host.servers
@@ -144,8 +146,8 @@ def read_host(settings: NamesSettings) -> HostDns:
     """
     host = parse(_read(settings.resolv_conf), settings.address)
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
-    # Containers inherit from the host's resolv.conf. If that has no server that they can reach, they inherit from the
-    # first of `UPLINK_FILES` that does.
+    # Containers inherit from the host's resolv.conf. That file may have no server that containers can reach. They then
+    # inherit from the first of `UPLINK_FILES` that has such a server.
     candidates = map(_keep_routable_servers, (host, *uplinks))
     inherited = next((conf for conf in candidates if conf.servers), _keep_routable_servers(host))
 
@@ -174,10 +176,10 @@ def read_host(settings: NamesSettings) -> HostDns:
 def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: bool) -> None:
     """Write the files that tell tasks and the Mesos agent how to resolve names. Raises OSError.
 
-    These are the two resolv.conf files, a list of DNS servers for containers whose resolv.conf Docker writes, and a
-    marker file that exists only while `serving`.
+    The main files are the two resolv.conf files. For some containers, Docker writes the resolv.conf itself, so a third
+    file has a plain list of DNS servers for them. A marker file exists only while `serving`.
 
-    `serving` is whether the resolver answers, and `reachable` is whether bridge containers can reach it.
+    `serving` is whether the resolver answers. `reachable` is whether containers on a bridge can reach the resolver.
     """
     folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
     for_host = dns.host.with_only_server(resolver) if serving else dns.host
@@ -205,11 +207,11 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
 
 
 def _overwrite(path: Path, content: bytes) -> None:
-    """Replace a file's content in place. The file is mounted into tasks, which would not see a new file of the same
-    name.
+    """Replace a file's content in place.
 
-    The new content is first padded to the old length, so a reader never sees an empty file or leftovers of the old
-    content.
+    The file is mounted into tasks, and the tasks would not see a new file of the same name. The new content is padded
+    with newlines to the old length, and the file is truncated afterwards. So a reader never sees an empty file or
+    leftovers of the old content.
     """
     with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o644), "r+b", buffering=0) as file:
         if (old := file.read()) != content:

@@ -20,7 +20,11 @@ log = logging.getLogger(__name__)
 
 _RUN_DIR = Path("/run/systemd/resolve")
 _DOMAINS = tuple(f"~{zone}" for zone in ZONES)
+"""The cluster's zones as systemd-resolved's routing domains. With the `~`, they are not used as search domains."""
 _CHECK_SECONDS = 2.0
+# The script below does nothing unless systemd-resolved is running. Otherwise it assigns the domains to the link, and
+# keeps all other queries off the link (`default-route no`). It turns off DNSSEC and DNS over TLS for the link. Last, it
+# makes mesos-names the link's DNS server.
 _REGISTER_SCRIPT = """\
 systemctl is-active --quiet systemd-resolved || exit 0
 link=$1 address=$2
@@ -30,15 +34,15 @@ resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolve
 """
 """The shell script that registers the domains. Its arguments are the link, mesos-names' address, and the domains.
 
-It sets the link's DNS server last. If the server were set without the domains, mesos-names would get queries for all
+The DNS server must be set last. If the server were set without the domains, mesos-names would get queries for all
 names, and would forward them back to systemd-resolved.
 """
 
 
 class DomainRegistration:
-    """Registers the cluster's domains with systemd-resolved, and repeats that whenever the registration is lost.
+    """Registers the cluster's domains with systemd-resolved, and registers them again whenever necessary.
 
-    It is lost when the link or systemd-resolved's state files are deleted, and after `resolvectl revert`.
+    The registration is lost when the link or systemd-resolved's state files are deleted, and after `resolvectl revert`.
     """
 
     def __init__(self, settings: NamesSettings) -> None:
@@ -47,9 +51,9 @@ class DomainRegistration:
         self._repeated_error = ""
 
     async def run(self) -> None:
-        """Check the registration every few seconds, forever.
+        """Check the registration every few seconds, forever, and register the domains if they are missing.
 
-        The first failure is logged. From the second failure in a row, `findings` reports it too.
+        The first failure to register is logged. From the second failure in a row, `findings` reports the failure too.
         """
         failed_last_time = False
         while True:
@@ -73,8 +77,8 @@ class DomainRegistration:
         if not self._link or not _RUN_DIR.exists():
             return False
 
-        # Reading this file is cheaper than running resolvectl. Its format is private, but a change would be harmless:
-        # the domains would only be registered again at each check.
+        # Reading systemd-resolved's state file is cheaper than running resolvectl. The file's format is private, but a
+        # new format would be harmless: the domains would only be registered again at each check.
         try:
             state_of_link = (_RUN_DIR / "netif" / str(socket.if_nametoindex(self._link))).read_text()
         except OSError:
@@ -83,9 +87,7 @@ class DomainRegistration:
         return not registered_values.issuperset((self._address, *_DOMAINS))
 
     async def _register(self) -> str:
-        """Register the domains. Return an error message, or "" on success. Does nothing if systemd-resolved is
-        inactive.
-        """
+        """Register the domains, unless systemd-resolved is inactive. Return an error message, or "" on success."""
         command = ("timeout", "10", "sh", "-c", _REGISTER_SCRIPT, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
         _, stderr = await process.communicate()

@@ -35,7 +35,11 @@ class UnboundError(Exception):
 
 
 def _render_base_configuration(settings: NamesSettings) -> str:
-    """Return unbound's configuration without the records. `refuse_non_local` keeps it from asking other servers."""
+    """Return unbound's configuration without the records.
+
+    `refuse_non_local` makes unbound answer only from its own data, and never ask other servers. The view `changing` is
+    explained at `Unbound._update_incrementally`.
+    """
     zones = "".join(
         f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
         for zone in ZONES
@@ -131,9 +135,9 @@ class Unbound:
         """Send unbound only the differences between its current records and `records`.
 
         unbound cannot remove a single record of a name, only the whole name. So a name that loses a record is removed
-        and added again. Between these two steps, clients must not be told that the name does not exist. To prevent
-        that, the name's new records are first put into an unbound "view" called "changing". The view is an overlay that
-        unbound consults before its main data.
+        and added again. Between these two steps, unbound would tell clients that the name does not exist. To prevent
+        that, the name's new records are first put into the view `changing`. A view is an overlay that unbound consults
+        before its main data. The view is emptied again at the end.
         """
         old = self._records
         # The records of an unchanged app are usually the same objects as before, so `is` skips most names cheaply.
@@ -143,6 +147,7 @@ class Unbound:
         added = {name: data - old.get(name, frozenset()) for name, data in changed.items()}
 
         if shrunk:
+            # In a `transparent` zone of the view, names that the view lacks are looked up in the main data.
             for zone in ZONES:
                 await self._send_command(f"view_local_zone changing {zone} transparent")
             await self._send_in_batches("view_local_datas changing", _format_records(shrunk))
