@@ -90,14 +90,16 @@ class Backend(BaseBackend):  # type: ignore[misc]
 def _wrap_with_base64(command: str) -> str:
     """Return a script that runs `command`, encodes its stdout and its stderr in base64, and exits with its status.
 
-    The connection carries lines of text, but testinfra's `file.content` and `stdout_bytes` must be exact. Each of the
-    two streams is piped through a `base64` of its own. That needs three extra file descriptors:
+    The connection carries lines of text, but testinfra's `file.content` and `stdout_bytes` must be exact. So each
+    of the two streams is piped through a `base64` of its own. A pipe carries only one stream, and a pipeline hides
+    the exit status. Three extra file descriptors therefore carry what the pipes cannot:
 
-        3    takes the command's stdout to the outer `base64`, while its stderr goes to the inner one
-        4    takes the command's exit status out of the pipelines
-        5    is the script's own stdout
+        3    carries the command's stdout past the first `base64`, which encodes stderr, to the second `base64`
+        4    carries the command's exit status into the variable `status`
+        5    carries the encoded stdout past that variable, to the script's own stdout
     """
-    # A shell prints "Killed" when its child dies from a signal. That must not become part of the command's output.
+    # Run the command in a subshell, with stderr going to the pipe and stdout to descriptor 3. A shell prints "Killed"
+    # when its child dies from a signal. `2>/dev/null` in the next line keeps that out of the command's output.
     run_and_print_status = f"(exec 2>&1 >&3 3>&- 4>&- 5>&-; eval {shlex.quote(command)}); echo $? >&4"
     encoded = f"{{ {{ {run_and_print_status}; }} 2>/dev/null | base64 >&2; }} 3>&1 | base64 >&5"
     return f'{{ status=$({{ {encoded}; }} 4>&1); }} 5>&1\nexit "$status"'

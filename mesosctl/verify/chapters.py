@@ -45,7 +45,7 @@ class Chapter:
 
 
 def _make_obstacle(condition: Callable[[Cluster], object], reason: str) -> Obstacle:
-    """Return an `Obstacle` that reports `reason` for a cluster that does not meet `condition`."""
+    """Return an `Obstacle` that reports `reason` if a cluster does not meet `requirement`."""
     return lambda cluster: "" if condition(cluster) else reason
 
 
@@ -64,6 +64,7 @@ def _has_docker_containerizer(cluster: Cluster) -> bool:
     return any("docker" in cluster.agent(host).containerizers for host in cluster.with_role(Role.AGENT))
 
 
+# Each of the following constants is named after a requirement, and reports an obstacle if the requirement is not met.
 _NEEDS_DOCKER = (
     _require_role(Role.AGENT),
     _make_obstacle(lambda cluster: cluster.docker.source != "none", "docker.source is none"),
@@ -108,10 +109,11 @@ GUIDE_CHAPTERS = (
 def list_omissions(
     cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome], *, compared: Collection[str] = ()
 ) -> list[Omission]:
-    """Return the chapters in which no check has passed or failed, and the hosts whose files were not compared.
+    """Return the chapters that had no passing or failing check, and the hosts whose files were not compared.
 
     `selected` has the names of the shipped tests that were meant to run, and `outcomes` has their results. `compared`
-    has the names of the hosts whose managed files were meant to be compared with the inventory.
+    has the names of all hosts that were selected for the comparison of managed files. It includes hosts where the
+    comparison then did not take place.
     """
     omissions = []
     for chapter in GUIDE_CHAPTERS:

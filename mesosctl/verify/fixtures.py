@@ -1,15 +1,17 @@
-"""Provides the pytest fixtures of the acceptance tests, and decides for which hosts each test runs.
+"""Provides the pytest fixtures of the acceptance tests, and chooses the hosts that each test runs on.
 
-`mesosctl verify` and the plugin for a user's own pytest run (`plugin.py`) both build on `Fixtures`. The fixtures are:
+`mesosctl verify` and the plugin for a user's own pytest run (`plugin.py`) both build on `Fixtures`. Two objects stand
+for each machine: a `Node` is its entry in the inventory, and a `Host` is the testinfra object that runs commands on it.
+The fixtures are:
 
 - `cluster`: the cluster that the inventory declares.
-- `node`: the inventory's entry for the host that is being tested.
-- `host`: the testinfra object that runs commands on that host.
-- `on`: a function that returns such an object for any node.
+- `node`: the `Node` of the machine that is being tested.
+- `host`: the `Host` of that machine.
+- `on`: a function that returns the `Host` for any `Node`.
 - `ask`: a function that sends an HTTP request to a service of the cluster.
 
-A test that takes `host` or `node` runs once for each host. Its `@check` decorator and its module's `testinfra_hosts`
-can narrow that down. Any other test runs once.
+A test that takes `host` or `node` runs once for each machine. Its `@check` decorator and its module's `testinfra_hosts`
+can select fewer machines. Any other test runs once.
 """
 
 from __future__ import annotations
@@ -113,8 +115,8 @@ class Fixtures:
         In a test of one host, the tested host sends the request, as its own programs would.
 
         In a test of the whole cluster, `node` sends the request to itself. If `node` cannot be reached over SSH,
-        another host is used. In a secured cluster, the request contains a password that agents must not see. So the
-        other host must then be a server: a host with ZooKeeper, a master or Marathon.
+        another host is used. In a secured cluster, the request contains a password that agents must not see. So in such
+        a cluster the other host must run ZooKeeper, a master or Marathon (`is_server`).
         """
         if self._tested_host_name != WHOLE_CLUSTER:
             return self._connect_to(self._cluster.host(self._tested_host_name))
@@ -154,7 +156,7 @@ def find_module_hosts(cluster: Cluster, test: pytest.Function) -> Sequence[Node]
 
 
 def get_scope(item: pytest.Item) -> Scope:
-    """Return the scope from a test's `@check`.
+    """Return the `Scope` from a test's `@check`, which says where the test runs.
 
     A test without that decorator applies to all hosts if it uses `node` or `host`, and otherwise runs once.
     """

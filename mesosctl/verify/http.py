@@ -1,7 +1,9 @@
 """Sends HTTP requests from a host of the cluster to the cluster's services, for the checks of `mesosctl verify`.
 
-A small bash script on the host makes the requests. So the checks see what the hosts see, and the hosts need no curl. A
-`Node` is a host's entry in the inventory. A `Host` is the testinfra object that runs commands on a host.
+A small bash script on the host makes the requests. So the checks see what the hosts see, and the hosts need no curl.
+
+Two machines take part in a request. `host` sends the request; it is a testinfra `Host`, which runs commands on a
+machine. `node` runs the service that receives the request; it is a `Node`, which is a machine's entry in the inventory.
 """
 
 from __future__ import annotations
@@ -40,9 +42,9 @@ HEREDOC_DELIMITER = "END-OF-SCRIPT"
 def get(
     host: Host, cluster: Cluster, node: Node, role: Role, path: str, *, anonymous: bool = False, sender: str = ""
 ) -> HttpAnswer:
-    """Request `path` from the service that `node` runs for `role`, and return the response. This implements `Ask`.
+    """Send a GET for `path` from `host` to the service that `node` runs for `role`, and return the response.
 
-    `host` sends the request. `sender` is the name of that host, and decides which credentials are used. With
+    `sender` is the inventory's name for `host`. It is needed only to choose the credentials (see `_choose_login`). With
     `anonymous`, no credentials are sent.
     """
     login = None if anonymous else _choose_login(cluster, node, role, sender)
@@ -52,7 +54,8 @@ def get(
 def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "") -> HttpAnswer:
     """Send a GET for `path` from `host` to the server at `url`, and return the response.
 
-    `name` selects a virtual host of that server. Raises AssertionError if the server does not respond.
+    `name` is the value for the header `Host`, which selects a virtual host. By default it is taken from `url`. Raises
+    AssertionError if the server does not respond.
     """
     server = urlsplit(url)
     lines = [f"GET {path} HTTP/1.0", f"Host: {name or server.netloc}"]
@@ -65,11 +68,11 @@ def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "
 
 
 def _choose_login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | None:
-    """Return the credentials that the host `sender` should use for a service, or None if the service needs none.
+    """Return the credentials that the machine named `sender` should use for a service, or None if none are needed.
 
-    The credentials pass through the sender, so they must not reveal a new secret to it. A host is "confined" if it has
-    only ever had the secrets of its own agent. It must not get the passwords of masters and Marathon. So it logs in to
-    them with the account that Prometheus uses for metrics. `cluster.vault` holds a secured cluster's passwords.
+    The credentials pass through the sender, so they must not reveal a new secret to that machine. A machine that has
+    only ever been an agent (`was_never_server`) must not learn the passwords of the masters and Marathon. Such a sender
+    gets the account that Prometheus uses for metrics instead. `cluster.vault` holds a secured cluster's passwords.
     """
     if role is Role.AGENT:
         return endpoints.find_agent_login(cluster, endpoints.build_service_url(cluster, node, role))
@@ -85,7 +88,8 @@ def fetch_anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> l
     """Send requests (`METHOD path`) without credentials or a body on one connection, and return their status codes."""
     server = urlsplit(url)
     lines = [line for request in requests for line in (f"{request} HTTP/1.1", f"Host: {server.netloc}", "")]
-    # Add a header to the last request, before its blank line, so that the server closes the connection after it.
+    # Insert `Connection: close` before the last request's blank line, so that the server closes the connection at the
+    # end.
     answers = _send_raw_request(host, server, [*lines[:-1], "Connection: close", ""])
     return [int(status) for status in re.findall(r"HTTP/1\.1 (\d{3}) ", answers)]
 
@@ -126,8 +130,9 @@ def ask_all(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, Http
 
 
 def ask_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
-    """Return the response for a path that only the leading master serves. Raises AssertionError if no master serves
-    it.
+    """Return the response for a path that only the leading master serves.
+
+    Raises AssertionError if no master serves the path.
     """
     for _, answer in _iterate_responses(ask, cluster, Role.MASTER, path):
         if answer.status == 200:

@@ -37,13 +37,13 @@ def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omiss
 
 
 def write_unfinished_junit(path: Path, reason: str) -> None:
-    """Write a preliminary report whose only case is an error. Raises MesosctlError.
+    """Write a preliminary report whose only test case is an error. Raises MesosctlError.
 
-    This is called before the checks run, and again if an error stops the run. After an aborted run, CI thus finds this
+    This is called before the checks run, and again if an error stops the run. So after an aborted run, CI finds this
     error instead of the report of an earlier run.
 
-    A file that is evidently not a report is left alone. In `--junit inventory.yaml`, for example, the user has probably
-    forgotten the report's name.
+    A file that is evidently not a report is not overwritten. For example, a user who types `--junit inventory.yaml` has
+    probably forgotten the report's name.
     """
     if not _may_be_report(path):
         return

@@ -1,14 +1,14 @@
 """Finds the files on hosts that differ from what mesosctl would write, for `mesosctl verify`.
 
 mesosctl describes a host's desired state as *resources*, such as files, packages and services. `mesosctl plan` compares
-all resources with the hosts in a dry run. This module makes the same dry run for only the files. It takes no lock, and
-writes nothing to a host. It asks for no diffs, so no file's content leaves a host.
+all resources with the hosts in a dry run. This module makes the same dry run, but only for the resources that are
+files. It takes no lock, and writes nothing to a host. It asks for no diffs, so no file's content leaves a host.
 
-The safety checks that guard real changes are skipped. A changed file could make such a check stop the run, and the
-change would then not be reported.
+The safety checks of `plan` are skipped. Otherwise a file that someone has edited could make a safety check stop the
+run, and the edit would not be reported.
 
 A "server" is a host that runs ZooKeeper, a master or Marathon. The "runtime" is the implementation of Mesos that is
-bundled with mesosctl. Its version number is always mesosctl's own.
+bundled with mesosctl. The runtime has the same version number as the mesosctl that installed it.
 """
 
 from __future__ import annotations
@@ -117,8 +117,8 @@ def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> st
     trusted_cas_by_host = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
     problem = authority.check_machine_is_current(cluster, trusted_cas_by_host)
 
-    # Only missing secrets are a reason to skip the comparison. Other problems are not: if the hosts are secured and the
-    # inventory is not, for example, that is a real difference.
+    # Only missing secrets are a reason to skip the comparison. Any other problem is a real difference that should be
+    # reported, for example if the hosts are secured and the inventory is not.
     return f"{problem.text}; {problem.fix}" if problem and problem.id == authority.CLUSTER_SECRETS else ""
 
 
@@ -168,7 +168,7 @@ def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
 
 
 class _FileSelector:
-    """Narrows the resources that `plan` would check to the files that can be compared, and reads their results."""
+    """Picks the comparable files from the resources that `plan` would check, and later reads the results for them."""
 
     def __init__(self, cluster: Cluster) -> None:
         password = cluster.proxy.password
@@ -183,7 +183,8 @@ class _FileSelector:
         If the proxy's password is not available on this machine, the files that would contain it are left out.
         """
         if self._missing_password:
-            # A file that comes out the same with two made-up passwords does not contain the password.
+            # Render the files twice, each time with a random password. A file that comes out the same both times does
+            # not contain the password.
             first, second = (_list_files(step, _insert_random_proxy_password(cluster), host, facts) for _ in range(2))
             files = [file for file in first if file in second]
             if files != first:
@@ -196,7 +197,8 @@ class _FileSelector:
 
     def read_comparison(self, report: HostReport) -> FileComparison:
         """Return the comparison of one host, from that host's report of the dry run."""
-        # The report may also have results of work between the stages (hooks), which are not files.
+        # The report may also have results of other work than comparing files. Keep only the results of the selected
+        # files.
         results = (result for stage in report.stages for result in stage.results if result.resource in self._names)
         differences = (
             f"{self._names[result.resource]} ({_describe_difference(result)})"

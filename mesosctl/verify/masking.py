@@ -1,8 +1,8 @@
 """Keeps the cluster's secrets out of what `mesosctl verify` reports about a user's own tests.
 
-Other commands pass their output through `Mask`, which recognizes only a whole secret. But pytest shortens values, and
-cuts them apart in its diffs. So this module masks the operands of a failed comparison before pytest explains the
-failure. It also masks fragments of secrets.
+Other commands pass their output through `Mask`, which recognizes only a whole secret. But pytest shortens long values,
+and its diffs may split a secret into pieces. So this module masks the operands of a failed comparison before pytest
+explains the failure. It also masks fragments of secrets.
 """
 
 from __future__ import annotations
@@ -18,8 +18,9 @@ from mesosctl.settings.mask import HIDDEN, Mask
 from mesosctl.settings.references import list_secret_texts
 
 MIN_FRAGMENT_LENGTH = 8
-"""The shortest fragment of a secret that is masked wherever it appears. Shorter fragments would match ordinary
-words.
+"""The shortest fragment of a secret that is masked wherever it appears.
+
+Shorter fragments would match ordinary words.
 """
 
 
@@ -32,11 +33,11 @@ class ReportMask:
 
     def __call__(self, text: str) -> str:
         """Return the text with all secrets hidden, including fragments of at least `MIN_FRAGMENT_LENGTH` characters."""
-        # Add a line break for `Mask`. Without it, `Mask` treats the text as one line of a stream. After a line that
-        # begins a private key, it would then go on hiding the next texts too.
+        # `Mask` treats a text without a line break as one line of a stream, and keeps state between such lines. If this
+        # text began a private key, `Mask` would hide the texts of later calls too. The added line break prevents that.
         text = self._mask(f"{text}\n").removesuffix("\n")
 
-        # Find the stretches that consist of fragments of secrets, merging those that overlap.
+        # Find the stretches of the text that are fragments of secrets. Overlapping stretches are merged.
         spans: list[list[int]] = []
         for start in range(len(text) - MIN_FRAGMENT_LENGTH + 1):
             end = start + MIN_FRAGMENT_LENGTH
@@ -79,7 +80,7 @@ class ReportMask:
         self, config: pytest.Config, op: str, left: object, right: object
     ) -> list[str] | None:
         """Explain a comparison of values that contain a secret. For any other, pytest's own explanation is used."""
-        # Returning None makes pytest use its own explanation.
+        # If neither operand contains a secret, this hook returns None, and pytest then uses its own explanation.
         try:
             masked_left, masked_right = self._mask_value(left), self._mask_value(right)
             left_text, right_text = repr(masked_left), repr(masked_right)
@@ -87,7 +88,7 @@ class ReportMask:
         except Exception:  # the user's `__repr__` is broken, or the value contains itself
             return None
 
-        # Mask the texts too, because `_mask_value` can only look inside plain data.
+        # Mask the operands' `repr` too, because `_mask_value` cannot look inside arbitrary objects.
         summary = f"{self(left_text)} {op} {self(right_text)}"
         if not has_changed and summary == f"{left_text} {op} {right_text}":
             return None
@@ -117,7 +118,7 @@ class ReportMask:
 
 
 def _is_plain_data(value: object) -> bool:
-    """Return whether a value consists only of built-in types in which `_mask_value` finds every string."""
+    """Return whether a value consists only of built-in types, so that `_mask_value` can find every string in it."""
     if type(value) is dict:
         return all(map(_is_plain_data, value.items()))
     if type(value) is list or type(value) is tuple or type(value) is set:

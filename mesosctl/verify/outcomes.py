@@ -60,14 +60,15 @@ def read_outcome(
 
 
 def get_chapter_title(item: pytest.Item) -> str:
-    """Return the title under which a test is reported: its module's `TITLE`, or else its module's name."""
+    """Return the heading for a test in the report: its module's `TITLE`, or else its module's name."""
     assert isinstance(item, pytest.Function)
     return str(getattr(item.module, "TITLE", item.module.__name__.removeprefix("test_")))
 
 
 def _read_parameters(item: pytest.Function) -> str:
-    """Return the id of a parametrized case without its host, such as `socat`. Return "" if the host is the only
-    parameter.
+    """Return the id of a parametrized case without its host, such as `socat`.
+
+    The result is "" if the host is the only parameter.
     """
     parameters = item.name.removeprefix(item.originalname)[1:-1]  # `test_x[m1-socat]` gives `m1-socat`
     if (host := get_tested_host_name(item)) != WHOLE_CLUSTER:
@@ -83,7 +84,7 @@ def read_skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
 
 
 def _read_failure(report: pytest.TestReport) -> str:
-    """Return the message of the failed assertion or of the error, without the name of a common exception."""
+    """Return the message of the failed assertion or of the error, without a prefix such as `AssertionError: `."""
     crash = getattr(report.longrepr, "reprcrash", None)
     text: str = crash.message if crash else report.longreprtext
     for prefix in ("AssertionError: ", "mesosctl.transport.TransportError: ", "Failed: "):

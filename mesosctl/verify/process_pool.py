@@ -31,12 +31,11 @@ THREAD_EXIT_SECONDS = 10.0
 
 @contextmanager
 def wait_for_new_threads() -> Iterator[None]:
-    """At the end of a `with` block, wait until the threads that the block has started are gone, so that forking is
-    safe.
+    """At the end of a `with` block, wait until all threads that the block has started are gone.
 
-    Joining the threads is not enough. After Python regards a thread as ended, the thread still cleans up in OpenSSL,
-    and holds a lock for that. A process that is forked in that moment inherits the lock, and nobody releases it. The
-    process then hangs at its first SSH connection.
+    This makes it safe to fork afterwards. Joining the threads would not be enough. After Python regards a thread as
+    ended, the thread still cleans up in OpenSSL, and holds a lock for that. A process that is forked in that moment
+    inherits the lock, and nobody releases the lock. The process then hangs at its first SSH connection.
     """
     threads_before = _list_threads()
     yield
@@ -44,8 +43,9 @@ def wait_for_new_threads() -> Iterator[None]:
 
 
 def _list_threads() -> set[int]:
-    """Return the ids of this process's threads. On Linux, this includes exiting threads that Python regards as
-    ended.
+    """Return the ids of this process's threads.
+
+    On Linux, this includes exiting threads that Python already regards as ended.
     """
     try:
         return {int(name) for name in os.listdir("/proc/self/task")}
@@ -75,7 +75,7 @@ def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: in
 
 
 class _Fork(Generic[Item, Found]):
-    """A forked process that works on one item, and the pipe from which its result is read."""
+    """A forked process that works on one item, and the pipe that delivers its result."""
 
     def __init__(self, item: Item, work: Callable[[Item], Found]) -> None:
         self.item = item

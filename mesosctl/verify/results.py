@@ -23,7 +23,7 @@ class CheckOutcome:
     host: str
     """The host's name, or `cluster` for checks of the whole cluster."""
     chapter: str
-    """The title under which the check is reported, such as "ZooKeeper"."""
+    """The check's heading in the report, such as "ZooKeeper"."""
     test: str
     """The name of the test function."""
     promise: str
@@ -31,7 +31,7 @@ class CheckOutcome:
     status: str
     """`held`, `broken`, or `not-applicable` if the host has nothing to check."""
     message: str
-    """The actual state, or why the check does not apply."""
+    """What the check has found instead of the expected state, or why the check does not apply."""
     seconds: float
     details: str = ""
     """pytest's explanation of a failure, with file and line. Only a user's own tests have it."""
@@ -45,7 +45,7 @@ class Omission:
     """The title of what was not checked."""
     reason: str
     hosts: tuple[str, ...] = ()
-    """The hosts on which it was not checked. Empty if it was not checked anywhere."""
+    """The hosts where the check was left out. Empty if it was left out everywhere."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +70,7 @@ def count_by_status(results: Sequence[VerifyResult]) -> dict[str, int]:
 def has_shipped_check_failed(results: Sequence[VerifyResult]) -> bool:
     """Return whether one of mesosctl's own checks has failed, as opposed to a test that the user has written.
 
-    Only the failures of a user's tests have `details`, so a failure without them belongs to mesosctl's own checks.
+    Only the failures of a user's tests have `details`. So a failure without `details` belongs to mesosctl's own checks.
     """
     return any(outcome.status == FAILED and not outcome.details for outcome in list_outcomes(results))
 

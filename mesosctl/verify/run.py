@@ -90,7 +90,8 @@ def run(
         plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
         options = ["-c", os.devnull, f"--rootdir={suite}", *PLAIN_OPTIONS, *EXPLANATION_OPTIONS, *keyword_options]
 
-        # pytest's own report is discarded. Its terminal plugin has to stay: pytest 8 explains no comparison without it.
+        # pytest's own report is discarded by redirecting the output. The plugin that prints the report cannot simply be
+        # turned off, because pytest 8 then explains no failed comparison.
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as pytest_stderr:
             try:
                 status = pytest.main([str(suite), *folders, *options], [plugin, plugin.report_mask])
@@ -182,7 +183,7 @@ class Plugin(Fixtures):
         """The error that stopped this plugin."""
 
     def list_omissions(self) -> list[Omission]:
-        """Return what was not checked. Omissions of shipped checks come first, followed by omissions of the user's
+        """Return what was not checked: first the omissions of shipped checks, then the omissions of the user's
         tests.
         """
         compared = self._file_comparisons or ()
@@ -224,8 +225,8 @@ class Plugin(Fixtures):
         if self.pytest_errors:
             return True
 
-        # `session.items` no longer has the tests that `-k` excludes. So those are not wrongly reported as applying to
-        # no host.
+        # Pick the tests that apply, and record each user's test that applies to no host. `session.items` no longer has
+        # the tests that `-k` excludes, so excluded tests are not recorded by mistake.
         items = []
         for item in session.items:
             if self.is_wanted(item):
@@ -243,8 +244,9 @@ class Plugin(Fixtures):
         return True
 
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> None:
-        """Record a lost connection, which ends a host's tests. The checks of the whole cluster continue despite such
-        errors.
+        """Record a lost connection, which ends a host's tests.
+
+        The checks of the whole cluster continue despite such errors.
         """
         if self._tested_host_name != WHOLE_CLUSTER and call.excinfo and isinstance(call.excinfo.value, TransportError):
             self._failure = call.excinfo.value
@@ -272,7 +274,7 @@ class Plugin(Fixtures):
     def _require_tests_in(self, folder: Path, selected: Sequence[pytest.Item]) -> None:
         """Raise MesosctlError if a folder has no tests, or if none of its tests is `selected`.
 
-        If `--role`, `-k` or `--limit` narrows the run, it is no error that none is selected.
+        The second case is no error if `--role`, `-k` or `--limit` narrows the run.
         """
         resolved = folder.resolve()
         if not any(item.path.is_relative_to(resolved) for item in self._collected):
