@@ -44,9 +44,9 @@ class Chapter:
         return any(fnmatchcase(test, pattern) for pattern in self.tests)
 
 
-def _make_obstacle(condition: Callable[[Cluster], object], reason: str) -> Obstacle:
+def _make_obstacle(requirement: Callable[[Cluster], object], reason: str) -> Obstacle:
     """Return an `Obstacle` that reports `reason` if a cluster does not meet `requirement`."""
-    return lambda cluster: "" if condition(cluster) else reason
+    return lambda cluster: "" if requirement(cluster) else reason
 
 
 def _require_role(role: Role) -> Obstacle:
