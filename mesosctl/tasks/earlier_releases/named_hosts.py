@@ -1,14 +1,16 @@
-"""Decides whether a host that an old release configured by name, and not by IP address, can stay that way.
+"""Decides whether a host may keep a configuration that has its name instead of its IP address.
 
 If the inventory listed a host by name, mesosctl up to 0.5.0 wrote that name into the configuration, and gave the
-services no IP address to listen on. Masters and agents then advertise whatever the machine's own host name resolves to.
+services no IP address to listen on. Such a master or agent advertises the address that the machine's own host name
+resolves to.
 
-Where that works, `tasks/network/addresses.py` leaves the host as it is. This has two advantages. Running executors stay
-connected, whereas they might lose an agent that moves to another address. And if the name later resolves to a new
-address, the host follows without a run of mesosctl. Where the name does not work, the host is configured with an IP
-address like any other host.
+If the other hosts can reach that address, `tasks/network/addresses.py` keeps the old configuration. This has two
+advantages. Running executors stay connected, whereas they might lose an agent that moves to another address. And if the
+name later resolves to a new address, the host uses the new address without a run of mesosctl. If the name does not
+work, the host is configured with an IP address like any other host.
 
-`host.entry` is the name under which the inventory lists a host. `Facts` are what the host has reported about itself.
+`host.entry` is the name or address under which the inventory lists a host. `Facts` are what the host has reported about
+itself.
 """
 
 from __future__ import annotations
@@ -19,11 +21,11 @@ from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.identity import own_addresses
 
 _ADDRESS_FLAGS = frozenset({"ip", "advertise_ip", "ip_discovery_command"})
-"""The flags of a master or agent that set the address which it advertises."""
+"""The flags that tell a master or agent which address to advertise."""
 
 
 def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Return whether the host is configured with its name, and nothing shows that this makes it unreachable."""
+    """Return whether the host is configured with its name, and there is no sign that the name is unusable."""
     if not _is_configured_by_name(host, facts):
         return False
     if len(cluster.hosts) == 1:
@@ -33,14 +35,16 @@ def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     entry_addresses = facts.network.lookups.get(host.entry, ())
     hostname_addresses = facts.network.lookups.get(facts.hostname, ())
 
-    # The other hosts cannot reach a loopback address. A ZooKeeper server listens for its peers on the address that its
-    # entry resolves to.
+    # The other hosts cannot reach a loopback address, so the entry must not be a name such as `localhost`. On a
+    # ZooKeeper server, the entry must not resolve to a loopback address either, because the server would listen for its
+    # peers on that address.
     has_zookeeper_peers = host.has(Role.ZOOKEEPER) and len(cluster.with_role(Role.ZOOKEEPER)) > 1
     if is_loopback(host.entry) or (has_zookeeper_peers and any(map(is_loopback, entry_addresses))):
         return False
 
-    # A master or agent advertises the address of its host name, so that name must resolve, and not to a loopback
-    # address. But if neither name resolves, that proves nothing, because the name server may be down.
+    # A master or agent advertises the address of the machine's host name. So the host name must resolve, and not to a
+    # loopback address. A failed lookup of the host name counts only if the lookup of the entry has worked. If both
+    # lookups have failed, the name server may simply be down.
     only_entry_resolves = bool(entry_addresses) and not hostname_addresses
     is_hostname_unusable = any(map(is_loopback, hostname_addresses)) or only_entry_resolves
     return not (is_hostname_unusable and _advertises_its_host_name(cluster, host))
@@ -54,8 +58,9 @@ def agent_listens_on_all(facts: Facts) -> bool:
 
 def collect_configured_peers(facts: Facts) -> set[str]:
     """Return the names and addresses of cluster hosts that appear in this host's configuration."""
-    # `identity.record` is the file in which the host stores its cluster's servers (see `tasks/identity.py`).
-    # `identity.followed` has the addresses at which the host's agent and Marathon look for the leading master.
+    # `identity.record` is the host's identity file, in which mesosctl lists the hosts of ZooKeeper, the masters and
+    # Marathon. `identity.followed` has the addresses at which the host's agent and Marathon look for the leading
+    # master.
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())
     return {*servers, *ensemble, *facts.identity.agents, *facts.identity.followed, *facts.mesos.masters}
@@ -64,10 +69,12 @@ def collect_configured_peers(facts: Facts) -> set[str]:
 def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     """Return whether mesosctl has configured this host with its name, and never with an IP address.
 
-    The host's identity file (see `tasks/identity.py`) shows which kind of release has configured it. Current releases
-    write an IP address into that file. Releases up to 0.5.0 wrote only the name. The very first releases wrote no such
-    file, so a host without the file counts as configured by name if it has enabled services.
+    The host's identity file, `facts.identity.record`, lists the names and addresses that the host has been configured
+    with. Current releases write an IP address into that file. Releases up to 0.5.0 wrote only the name. The very first
+    releases wrote no identity file. A host without the file counts as configured by name if any of the cluster's
+    services is enabled there.
     """
+    # These come from the identity file, or from the services' configuration if the host has no such file.
     names_and_addresses = own_addresses(facts)
     if is_address(host.entry) or any(map(is_address, names_and_addresses)):
         return False

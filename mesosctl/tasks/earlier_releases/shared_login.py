@@ -1,12 +1,13 @@
 """Migrates a running cluster from one credential that all agents share to a credential for each agent.
 
-Earlier releases of mesosctl gave every agent the same principal, `agent`. An agent can switch to its own credential
-only once all masters accept that credential. So an agent that is upgraded ahead of the masters, to try out the new
-release, keeps the shared credential. The masters accept the shared credential for as long as any agent uses it, or
-would use it again after a rollback.
+An agent authenticates to the masters with a credential, which the code also calls a "login". Earlier releases of
+mesosctl gave all agents the same credential, with the principal `agent`. An agent can switch to its own credential only
+once all masters accept per-agent credentials. An operator may upgrade an agent ahead of the masters, to try out the new
+release. That agent keeps the shared credential. The masters accept the shared credential for as long as any agent uses
+it, or would use it again after a rollback.
 
-`facts` has what each host has reported about itself, by host name. A host that could not be reached is missing from
-`facts`.
+The parameter `facts` has what each host has reported about itself, by host name. A host that could not be reached is
+missing from `facts`.
 """
 
 from __future__ import annotations
@@ -23,8 +24,10 @@ def keep_shared_login_while_needed(cluster: Cluster, facts: Mapping[str, Facts],
     """Return the cluster with `shared_login` set to say who still needs the shared credential.
 
     `updated` has the names of the hosts that the current command will update. The command restarts masters before
-    agents, so the masters in `updated` will accept the new credentials in time. If no host uses or accepts the shared
-    credential, the cluster is returned unchanged.
+    agents, so the masters in `updated` will accept the new credentials in time.
+
+    The cluster is returned unchanged in two cases: its agents are not meant to get their own credentials, or no host
+    uses or accepts the shared credential any more.
     """
     if not logins.agents_have_own_credentials(cluster):
         return cluster
@@ -58,7 +61,7 @@ def accepts_per_agent_credentials(facts: Facts) -> bool:
 def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
     """Return the names of the agents that must keep the shared credential for now.
 
-    They have to wait because this command skips a master that may not accept per-agent credentials yet.
+    Agents have to wait if the current command skips a master, and that master may not accept per-agent credentials yet.
     """
     skipped_masters = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
@@ -67,10 +70,13 @@ def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: 
         master and master.mesos.logins.accepts_shared and not accepts_per_agent_credentials(master)
         for master in skipped_masters
     )
+    # A master is known to accept only the shared credential. So every agent needs that credential, even a new agent
+    # that has no credential yet. Only the agents that have already switched are left alone.
     if old_master_remains:
         return frozenset(name for name, state in states.items() if not state.uses_own)
 
-    # A master without facts may still run an old release, so no agent gives up the shared credential yet.
+    # `None` stands for a skipped master that could not be reached. That master may still run an old release, so the
+    # agents that use the shared credential keep it.
     if None in skipped_masters:
         return frozenset(name for name, state in states.items() if state.uses_shared)
     return frozenset()

@@ -1,9 +1,11 @@
 """Completes the cluster record with changes that older releases of mesosctl have made without recording them.
 
-The servers (the hosts of ZooKeeper, the masters and Marathon) store a record of their cluster, with its member hosts
-and its revoked certificates. Older releases of mesosctl do not know this record. Until the operator finalizes an
-upgrade, such a release may still be used to add or remove hosts. `tasks/record/` uses this module to infer those
-changes from the servers' configuration, which each server has reported in its `Facts`.
+The hosts of ZooKeeper, the masters and Marathon are called "servers". They store a record of their cluster. The record
+lists the revoked certificates and the "members", which are all hosts of the cluster, including the agents.
+
+Older releases of mesosctl do not know this record. After an upgrade, an operator may still use an older release to add
+or remove hosts, until the upgrade is declared final. Such changes appear only in the servers' configuration files. This
+module infers the changes from those files, which each server has reported in its `Facts`.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from mesosctl.model.vault import Revocation, agent_principal, drop_revoked, merg
 from mesosctl.security import vault
 
 AUTHOR = Author(user="an earlier release of mesosctl")
-"""The author that the record shows for changes which this module has inferred."""
+"""The author that the record shows for the changes that this module has inferred."""
 
 
 def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
@@ -52,14 +54,15 @@ def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
 def add_configured_members(record: Record, servers: Collection[Facts], listed: Collection[str]) -> Record:
     """Add the hosts that appear only in the servers' configuration files, and return the new record.
 
-    A host is not added if the record already knows it, or if it is in `listed`, which has the names and addresses in
-    the inventory.
+    `listed` has the names and addresses in the inventory. A host is not added if it is in `listed`, or if the record
+    already mentions the host.
 
     A server that was down for a while may still list hosts that left long ago. So an agent or a master is added only if
     all masters list it. Likewise, a ZooKeeper server is added only if all ZooKeeper servers list it.
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
-    # Only a zoo.cfg that mesosctl has written counts. Each gives one mapping from addresses to server ids.
+    # Each zoo.cfg lists the whole ZooKeeper ensemble. A zoo.cfg counts only if mesosctl has written it (`ours`).
+    # `zookeeper_ids` gets one dict for each such file, such as {"10.0.0.1": "1", "10.0.0.2": "2"}.
     ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
     zookeeper_ids = [{peer.address.strip("[]"): str(number) for number, peer in peers.items()} for peers in ensembles]
     addresses_by_role = {
@@ -68,7 +71,8 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
         Role.ZOOKEEPER: _intersect(zookeeper_ids),
     }
 
-    # `record.roles` has the members' addresses as its keys.
+    # The keys of `record.roles` are the members' addresses. The history in `record.changes` also has the addresses of
+    # removed hosts, which must not be added again.
     known = {*listed, *record.roles, *record.other_addresses, *(change.address for change in record.changes)}
     new_members: list[Member] = []
     for address in sorted(set().union(*addresses_by_role.values()) - known):
@@ -85,9 +89,10 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
 
 
 def read_certified_servers(state: ClusterState) -> set[str]:
-    """Return the addresses of the servers that have a certificate in this machine's state folder for the cluster.
+    """Return the addresses of the servers for which the machine that runs mesosctl has stored a certificate.
 
-    Raise MesosctlError if the "vault", the folder's store of certificates and passwords, cannot be read.
+    The certificates are in the "vault", the cluster's store of certificates and passwords in the local folder `state`.
+    Raise MesosctlError if the vault cannot be read.
     """
     stored = vault.read(state)
     if not stored:

@@ -45,10 +45,10 @@ class ExposedPort(NamedTuple):
 
 
 def find_exposed_ports(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPort]:
-    """Yield each port of the host that everybody can reach, although only the cluster's hosts should reach it.
+    """Yield each port of the host that is open to everybody, but is meant only for the cluster's hosts.
 
     The SSH port is not reported. A firewalld zone that accepts all traffic is not reported either. In both cases, the
-    operator is assumed to want that.
+    operator is assumed to have opened the firewall on purpose.
     """
     zones = rules.find_host_zones(host, facts)
     gaps = [gap for zone in zones for gap in _find_gaps_in_zone(zone, facts.firewall)]
@@ -78,16 +78,19 @@ def _find_gaps_in_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[Firewall
 
 
 def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
-    """Yield a gap for each rule that admits any source address: ufw's rules, and the rich rules in firewalld's `zones`.
+    """Yield a gap for each firewall rule that admits any source address.
 
-    The rules that mesosctl has added are left out, because `mesosctl bootstrap` removes them once they are no longer
-    needed. For firewalld, only the runtime configuration is checked.
+    This checks ufw's rules, and the rich rules that are currently in effect in firewalld's `zones`. The rules that
+    mesosctl has added are left out, because `mesosctl bootstrap` removes them once they are no longer needed.
     """
     zone_names = {zone.name for zone in zones}
+    # `present` has all rules of the host. Among them, `denied` has the rules that block connections, and `added` has
+    # the rules that mesosctl has added.
     allowing_rules = firewall.present - firewall.denied
     for rule in sorted(allowing_rules - set(firewall.added)):
         if rule.source not in (ANY_IPV4, ANY_IPV6):
             continue
+        # A rule's `store` says where the rule is kept: in ufw, or in firewalld's runtime or permanent configuration.
         if rule.store == UFW:
             yield FirewallGap(rule.ports, f"a rule of ufw for {rule.ports}", "delete that rule")
         elif rule.store == RUNTIME and rule.zone in zone_names:

@@ -17,10 +17,13 @@ TITLE = "Firewall"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the commands that report problems with the host's firewall, and add its missing rules.
+    """Return the commands that report problems with the host's firewall, and add the missing firewall rules.
 
-    Each `Command` is shell code: the host runs `apply` only if `check` fails. If firewalld does not respond, the result
-    begins with a command that always fails, which stops the run on that host. Other problems are only shown as notes.
+    `facts` is what the host has reported about itself. Each `Command` consists of shell code. The host runs `check`,
+    and then runs `apply` only if `check` has failed. `mesosctl reset`, which uninstalls the cluster, runs `revert`.
+
+    If firewalld does not respond, the first command always fails, so that mesosctl stops working on that host. Other
+    problems are only shown to the operator as notes.
     """
     firewall = facts.firewall
     commands: list[Resource] = []
@@ -29,8 +32,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         commands.append(Command(name="firewalld answers", check="false", apply=f"echo {sh(messages[0])}; false"))
 
     if firewall.added or messages:
-        # This command changes nothing when it is applied. It prints the problems, and it lets `mesosctl reset` remove
-        # the rules that mesosctl has added.
+        # This command has nothing to apply (`:` is the shell's no-op). Its `check` prints the problems as notes. Its
+        # `revert` removes the rules that mesosctl has added earlier. `edit.build_program` returns shell code that calls
+        # the named function of edit.sh on the given rules.
         notes = "; ".join(f"echo {sh(f'note: {message}')}" for message in messages)
         revert = edit.build_program("remove_rules", firewall.added) if firewall.added else ""
         commands.append(Command(name="firewall rules", check=notes or ":", apply=":", revert=revert))
@@ -53,10 +57,13 @@ def find_firewall_problems(cluster: Cluster, host: Host, facts: Facts) -> list[t
     if firewall.firewalld_error:
         fix = "see `systemctl status firewalld`, or set `firewall: unmanaged`"
         obstacles.append((f"firewall-cmd failed with {firewall.firewalld_error}", fix))
+    # "Callers" are the other hosts of the cluster that connect to this host. A rule needs the caller's IP address.
     if names := rules.list_unresolved_callers(cluster, host):
         fix = "bootstrap those hosts too, or give each its `address` in the inventory"
         obstacles.append((f"the firewall cannot admit names that do not resolve: {', '.join(names)}", fix))
 
+    # ufw keeps only one rule for the same ports and source. So mesosctl cannot admit a connection without replacing the
+    # operator's rule that denies the connection.
     if firewall.denied:
         needed_rules = rules.list_needed_rules(cluster, host, facts)
         if denied := [rule for rule in needed_rules if rule in firewall.denied]:

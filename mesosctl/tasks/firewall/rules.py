@@ -1,7 +1,9 @@
 """Computes the firewall rules that a host needs for the cluster, and compares them with the host's current rules.
 
 `tasks/ports.py` lists the ports of each host. A "public" port is opened to everybody. Any other port is opened only to
-its "callers", the hosts of the cluster that connect to it. A port's `span` is its number or range as text.
+its "callers", the hosts of the cluster that connect to the port. `Port.callers` has the roles of those hosts.
+`Port.span` is the port's number or range as text. `Facts` are what a host has reported about itself, including its
+current firewall rules.
 
 Both ufw and firewalld are supported. A rule's `store` says where the rule is kept: in ufw, in firewalld's runtime
 configuration, or in firewalld's permanent configuration. firewalld needs each rule in both of its stores.
@@ -27,6 +29,7 @@ _MAX_LISTED_SOURCES = 4
 
 
 def is_managed(cluster: Cluster) -> bool:
+    """Return whether the inventory lets mesosctl change the hosts' firewalls."""
     return cluster.firewall is FirewallMode.MANAGED
 
 
@@ -36,6 +39,8 @@ def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
     A port is public if users connect to it. The exception is a service that accepts changes without a password. Only
     the cluster's own hosts may reach such a service.
     """
+    # A "component" describes one of the host's services. Its `describe_open_access` returns what anyone may do without
+    # a password, such as "run commands as root". The text is empty if the service is protected.
     services = (component for component in components.list_components(host) if component.service == port.program)
     return port.for_users and not any(component.describe_open_access(cluster, host) for component in services)
 
@@ -72,9 +77,11 @@ def list_unresolved_callers(cluster: Cluster, host: Host) -> list[str]:
 def list_source_addresses(cluster: Cluster, caller: Host) -> list[str]:
     """Return the IP addresses that a caller may connect from, written as firewalls print them.
 
-    Loopback addresses are left out, and so are the addresses in the inventory's `lost_hosts`.
+    Loopback addresses are left out. The addresses of hosts that the operator has declared lost, in the inventory's
+    `lost_hosts`, are left out too.
     """
     # If the inventory lists the caller by a name that resolves to several addresses, the caller may use any of them.
+    # `caller.place` has the result of that lookup.
     further_ips = caller.place.further_ips if caller.place else ()
     lost = {ipaddress.ip_address(text) for text in cluster.lost_hosts}
     # Firewalls list an IPv6 address without a suffix such as `%eth0`.
@@ -105,6 +112,7 @@ def _build_ufw_rules(port: Port, callers: list[str], firewall: FirewallFacts, *,
     """Return the ufw rules that open a port to everybody if it is public, or else to the callers' addresses."""
     everybody = [ANY_IPV4, ANY_IPV6] if firewall.ufw_ipv6 else [ANY_IPV4]
     sources = everybody if public else callers
+    # ufw has no zones, so "-" stands in for the zone's name.
     return [FirewallRule(store=UFW, zone="-", ports=port.span, source=source) for source in sources]
 
 
@@ -113,10 +121,11 @@ def _build_firewalld_rules(
 ) -> list[FirewallRule]:
     """Return the runtime and permanent firewalld rules that open a port.
 
-    `callers` has the callers' addresses, and `own_zones` has the zones of the host's interfaces. A public port is
-    opened to everybody in `own_zones`. But firewalld may assign a caller to a different zone because of its source
-    address. Such a caller needs its own rule in that zone, even for a public port. A zone that accepts all traffic gets
-    no rules.
+    `own_zones` are the zones of the host's network interfaces. A public port is opened to everybody in these zones. Any
+    other port gets a rule for each caller.
+
+    firewalld may assign a caller to a different zone because of the caller's address. Such a caller needs its own rule
+    in that zone, even for a public port. A zone that accepts all traffic gets no rules.
     """
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
@@ -152,7 +161,8 @@ def list_missing_rules_for(caller: Host, cluster: Cluster, host: Host, facts: Fa
 def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Return the rules that mesosctl has added to an active firewall, and that are no longer needed.
 
-    If the address of any caller is unknown, return an empty list, because any of the rules might be for that caller.
+    If the address of any caller is unknown, return an empty list. Any rule that looks obsolete might then belong to
+    that caller.
     """
     firewall = facts.firewall
     if not is_managed(cluster) or not firewall.added or list_unresolved_callers(cluster, host):
@@ -160,6 +170,7 @@ def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Fire
 
     needed_rules = set(list_needed_rules(cluster, host, facts))
     has_firewalld = bool(firewall.zones)
+    # Keep only the rules whose firewall, ufw or firewalld, is currently active.
     active_rules = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else has_firewalld))
     return [rule for rule in active_rules if rule not in needed_rules]
 
@@ -167,6 +178,7 @@ def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Fire
 def find_host_zones(host: Host, facts: Facts) -> list[Zone]:
     """Return the firewalld zones of the network interfaces through which the cluster reaches this host."""
     firewall = facts.firewall
+    # `firewall.devices` maps each of the host's IP addresses to the name of its network interface.
     if host.ip in firewall.devices and firewall.devices[host.ip] != "lo":
         devices = {firewall.devices[host.ip]}
     else:
@@ -182,8 +194,9 @@ def find_host_zones(host: Host, facts: Facts) -> list[Zone]:
 def _find_zones_for_source(address: str, zones: Iterable[Zone], own_zones: list[Zone]) -> Iterator[Zone]:
     """Yield the firewalld zones that may handle a connection from an address.
 
-    A zone whose sources include the address takes precedence over `own_zones`, the zones of the host's interfaces. If
-    it is unknown whether a zone's sources match, that zone is yielded as well.
+    A zone can list "sources", such as the network 10.0.0.0/24. If a source includes the address, that zone handles the
+    connection. Otherwise `own_zones`, the zones of the host's interfaces, handle the connection. Some sources, such as
+    ipsets, cannot be checked here. A zone with such a source is always yielded, because it might match.
     """
     has_zone_by_source = False
     for zone in zones:

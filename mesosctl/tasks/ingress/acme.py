@@ -42,12 +42,15 @@ class AcmeCertificate:
     """The state of the certificate for one host name, as the ingress reports it. Times are seconds since the epoch."""
 
     name: str
+    """The app's host name, such as `shop.example.com`."""
     until: int
     """When the certificate expires, or 0 if no certificate has been issued yet."""
     next_order: int
+    """When the controller will next order this certificate."""
     failure: str
-    """Why the last order failed: `validation`, `rate-limit`, `unreachable`, `refused` or `host`. "" if it did not
-    fail.
+    """The kind of failure of the last order, or "" if that order did not fail.
+
+    The kinds are `validation`, `rate-limit`, `unreachable`, `refused`, and `host` for a fault on the ingress host.
     """
     reason: str
     """The error message of that failure."""
@@ -58,9 +61,10 @@ class AcmeCertificate:
 
 
 def build_acme_settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:
-    """Return the section `acme` of the controller's settings on a host.
+    """Return the section `acme` of the controller's settings for one ingress host.
 
-    `own_certificates` are the paths of the certificates that the operator has provided in the inventory.
+    `acme` is the inventory's section `ingress.acme`. `own_certificates` are the paths of the certificates that the
+    operator has provided in the inventory.
     """
     proxy = cluster.proxy
     port = cluster.settings(Ingress).http_port
@@ -85,10 +89,11 @@ def build_acme_settings(cluster: Cluster, host: Host, acme: Acme, own_certificat
 
 
 def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
-    """Yield a problem for each reason why orders have failed. Host names with the same reason share a problem.
+    """Yield a problem for each distinct error message among the failed orders.
 
-    Failed renewals come first, sorted by expiry. Names that never had a certificate follow. If there are more than
-    `_MAX_REPORTED_REASONS` reasons, the rest are summarized in one last problem, which gives only the number of names.
+    Certificates with the same error message share a problem. Failed renewals come first, sorted by expiry. Names that
+    never had a certificate follow. Only the first `_MAX_REPORTED_REASONS` error messages are shown. One last problem
+    then says how many other names have failed.
     """
     by_reason: dict[str, list[AcmeCertificate]] = {}
     for certificate in sorted(certificates, key=lambda certificate: (not certificate.until, certificate.until)):
@@ -100,6 +105,7 @@ def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Pr
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
         message = f"{_describe_certificate(first)}{also}: {first.reason}; next attempt at {retry}"
+        # The empty tuple means that the problem names no particular machines.
         yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
 
     if remaining_names := sum(len(group) for group in groups[_MAX_REPORTED_REASONS:]):

@@ -1,12 +1,13 @@
-"""Describes the ingress for the commands that handle all services alike: `mesosctl status`, `doctor`, `reset` and more.
+"""Describes the ingress for the commands that handle all services alike, such as `mesosctl status` and `reset`.
 
 The ingress is an HAProxy that makes Marathon's apps reachable under host names and service ports. On each ingress host,
-a controller program configures HAProxy and writes a status file. Most of this module reads that file into an
-`IngressState`, and combines the states of all hosts into an `IngressHealth`. The commands use `COMPONENT`, at the end
-of the module.
+a controller program configures HAProxy and writes a status file. This module reads each host's file into an
+`IngressState`, and combines the states of all hosts into an `IngressHealth`. The commands reach these functions through
+`COMPONENT`, at the end of the module.
 
 The status file reports two kinds of fault. The field `trouble` is a fault of the ingress itself, and makes the ingress
-unhealthy. The field `problems` lists faults of single apps, which do not affect the ingress's health.
+unhealthy. The field `problems` lists faults of single apps, which do not affect the ingress's health. The class
+`Problem` is unrelated to that field: it is a finding for the operator, together with a fix.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
 PORT_IN_USE = "service-port-in-use"
+"""The id of the `Problem` that reports a `BusyPort`."""
 _MAX_SHOWN_PROBLEMS = 3
 
 
@@ -88,9 +90,10 @@ class IngressHealth:
         return not self.missing and not self.trouble
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the ingress's line in the summary of `status`.
+        """Return the ingress's line in the summary of `mesosctl status`.
 
-        All components get `unasked`, the hosts that did not respond, but the ingress does not need it.
+        `unasked` has the names of the hosts that did not respond. It is unused here, and exists because this method has
+        the same signature for every service.
         """
         if not self.addresses:
             return Description("not serving", level="bad", missing=self.missing, trouble=self.trouble)
@@ -110,9 +113,10 @@ class IngressHealth:
 def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints the controller's status file for `parse_status`.
 
-    The shell function `tell KEY VALUE` prints a value under a key. The key is `ingress` if HAProxy responds, and
-    `ingress_closed` if it does not. Even then the file is useful. For example, if another program occupies the HTTP
-    port, the controller keeps running and reports which program that is.
+    The code runs inside the script of `mesosctl status`, where the shell function `tell KEY VALUE` prints a value under
+    a key. The key is `ingress` if HAProxy responds, and `ingress_closed` otherwise. The file is printed in both cases,
+    because it may explain why HAProxy does not respond. For example, the controller reports which other program
+    occupies the HTTP port.
     """
     report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
     is_responding = service.build_response_test(cluster)
@@ -161,9 +165,9 @@ def find_host_problems(state: IngressState) -> Iterator[Problem]:
 
 
 def judge_ingress(cluster: Cluster, hosts: Sequence[HostStatus]) -> IngressHealth | None:
-    """Return the health of the ingress in the cluster.
+    """Combine the statuses of the ingress hosts into the health of the whole ingress.
 
-    Return None if the cluster has no ingress hosts, or if `hosts` lacks any of them.
+    Return None if the cluster has no ingress hosts, or if `hosts` lacks the status of any ingress host.
     """
     statuses = select_role_statuses(cluster, Role.INGRESS, hosts)
     if not statuses:
@@ -202,6 +206,7 @@ def build_url(cluster: Cluster, host: Host) -> str:
 
 
 def _describe_rollback_loss(cluster: Cluster) -> str:
+    """Return the warning for an operator who rolls back to a release of mesosctl that has no ingress."""
     hosts = host_list([host.name for host in cluster.with_role(Role.INGRESS)], width=60)
     return f"the previous version has no ingress: {hosts} will stop working as one; remove that role from the inventory"
 
@@ -220,16 +225,21 @@ COMPONENT = Component(
     service=service.SERVICE,
     program=runtime_programs.INGRESS,
     title="Ingress",
+    # The stage of `mesosctl bootstrap` that starts the ingress.
     stage="ingress",
+    # `group` and `removal_modules` are for Ansible. They name the hosts' group in an Ansible inventory, and the modules
+    # that remove the ingress from a host that has lost the role.
     group="mesos_ingress",
     removal_modules=("ingress_service",),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Ingress).data_dir,)),
+    # The files that the ingress creates in its data folder.
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 128,
     log=lambda cluster: "/dev/null",  # the journal has everything
     address=build_url,
     describe_rollback_loss=_describe_rollback_loss,
     leftovers=_list_leftovers,
+    # How `mesosctl status` and `doctor` query each host, parse the output, and judge the results.
     probe=Probe(
         title="Ingress",
         key="ingress",
@@ -240,5 +250,6 @@ COMPONENT = Component(
         is_at_fault=lambda state: not state.serving or bool(_describe_trouble(state)),
         problems=find_host_problems,
     ),
+    # The checks that keep mesosctl from installing an ingress that cannot work.
     refusals=service.find_refusals,
 )

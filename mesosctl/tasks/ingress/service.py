@@ -46,8 +46,10 @@ IDENTITY_FILE = f"{FOLDER}/identity.json"
 POLICY_FILE = f"{FOLDER}/policy.json"
 STATUS_FILE = f"{RUN_DIR}/status.json"
 PROBE_COMMAND = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
-"""A sh command that makes the controller send a test request for each app's host name, and print the results as
-JSON.
+"""A sh command that makes the controller send a test request for each app's host name.
+
+`sed` reads the controller's command line from the systemd unit, and the shell runs that line with `--probe` added. The
+results are printed as JSON.
 """
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
 """What the controller writes into its data directory. mesosctl never deletes anything else there."""
@@ -64,7 +66,11 @@ class IngressUnit(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the packages, files and service of the ingress, or their removal if the host has lost the role."""
+    """Return the ingress's desired state on a host, as a list of "resources": packages, folders, files and the service.
+
+    If the host has lost the ingress role, the resources remove the service and its files instead. `FileReverted` undoes
+    mesosctl's writing of a file.
+    """
     if not host.has(Role.INGRESS):
         if SERVICE not in facts.enabled:
             return []
@@ -78,9 +84,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {build_response_test(cluster)}"
-    # Ingress hosts are restarted one at a time. To know when to move on, mesosctl runs the service's `member` command,
-    # which prints `serving` once the host works again.
+    # mesosctl restarts the ingress hosts one at a time, and waits until each host works again. It finds that out by
+    # running `print_state`, which `Service` takes under the name `member`. The command prints `serving` if the test
+    # `ready` succeeds, and prints nothing otherwise.
     print_state = f"! {{ {ready}; }} || echo serving"
+    # A change to a file with `notify` restarts the service, whereas a file with `reread_by` needs no restart. With
+    # `start=False`, a stopped service is only enabled here, and is not started yet.
     return [
         *balancers.packages_for_role(cluster, Role.INGRESS, facts),
         Directory(path=FOLDER, mode="0700"),
@@ -165,9 +174,9 @@ def _render_identity(cluster: Cluster, host: Host) -> str:
 
 
 def _render_policy(cluster: Cluster) -> str:
-    """Return the text of policy.json.
+    """Return the text of policy.json, which has further settings of the controller.
 
-    These settings have their own file, because the controller of mesosctl 0.3 would reject them in settings.json.
+    These settings cannot go into settings.json, because the controller of mesosctl 0.3 rejects them there.
     """
     declared = cluster.settings(Ingress)
     document = {
@@ -186,7 +195,8 @@ def _choose_marathon_login(cluster: Cluster, host: Host) -> str:
     In a secured cluster, each ingress host has an account with limited rights. In any other cluster, the controller
     uses the value of Marathon's flag `http_credentials`.
     """
-    # `logins.flags` is empty unless Marathon has a file of accounts.
+    # `logins.flags` returns the flags that give Marathon a file of accounts. Without that file, the ingress host has no
+    # account to log in with.
     if cluster.vault and logins.flags(cluster, Role.MARATHON):
         name = ingress_principal(host.name)
         current_password = cluster.vault.derive_passwords(name)[0]
@@ -195,7 +205,10 @@ def _choose_marathon_login(cluster: Cluster, host: Host) -> str:
 
 
 def can_run_haproxy(facts: Facts) -> bool:
-    """Return whether the host has systemd, and an OS release that is not known to lack HAProxy 2.4."""
+    """Return whether the host has systemd, and an OS release with HAProxy 2.4 or later.
+
+    An unknown distribution or release is assumed to be recent enough.
+    """
     release = re.match(r"\d+", facts.os_version)
     oldest = _OLDEST_OS_RELEASES.get("redhat" if facts.family == "redhat" else facts.os_id, 0)
     is_too_old = release is not None and int(release[0]) < oldest
@@ -205,8 +218,8 @@ def can_run_haproxy(facts: Facts) -> bool:
 def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a problem for each reason why the ingress cannot work with this host.
 
-    An ingress host's OS may be too old. Or a Marathon host may run a Marathon that the operator has installed, whereas
-    the ingress needs mesosctl's own Marathon.
+    There are two reasons. An ingress host's OS may be too old. Or the operator may have installed a separate Marathon
+    on the host (`has_own_marathon`), whereas the ingress needs the Marathon that comes with mesosctl.
     """
     if host.has(Role.INGRESS) and not can_run_haproxy(facts):
         yield Problem(
