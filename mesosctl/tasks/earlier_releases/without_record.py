@@ -107,11 +107,11 @@ def read_certified_servers(state: ClusterState) -> set[str]:
     return addresses
 
 
-def _read_revocations(server: Facts) -> tuple[Revocation, ...]:
+def _read_revocations(server_facts: Facts) -> tuple[Revocation, ...]:
     """Return the revocations that are stored on a server, or () if they are missing or malformed."""
     # `seeds` is the content of a master's seeds.json, where older releases list the revoked certificates.
     with suppress(ValueError, TypeError, LookupError):
-        return vault.parse_revocations(json.loads(server.record.seeds)["revoked"])
+        return vault.parse_revocations(json.loads(server_facts.record.seeds)["revoked"])
     return ()
 
 

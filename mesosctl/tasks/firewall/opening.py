@@ -53,14 +53,14 @@ def find_firewall_problems(cluster: Cluster, host: Host, facts: Facts) -> list[t
     if not rules.is_managed(cluster) or not firewall.active:
         return []
 
-    obstacles = []
+    problems = []
     if firewall.firewalld_error:
         fix = "see `systemctl status firewalld`, or set `firewall: unmanaged`"
-        obstacles.append((f"firewall-cmd failed with {firewall.firewalld_error}", fix))
+        problems.append((f"firewall-cmd failed with {firewall.firewalld_error}", fix))
     # "Callers" are the other hosts of the cluster that connect to this host. A rule needs the caller's IP address.
     if names := rules.list_unresolved_callers(cluster, host):
         fix = "bootstrap those hosts too, or give each its `address` in the inventory"
-        obstacles.append((f"the firewall cannot admit names that do not resolve: {', '.join(names)}", fix))
+        problems.append((f"the firewall cannot admit names that do not resolve: {', '.join(names)}", fix))
 
     # ufw keeps only one rule for the same ports and source. So mesosctl cannot admit a connection without replacing the
     # operator's rule that denies the connection.
@@ -68,5 +68,5 @@ def find_firewall_problems(cluster: Cluster, host: Host, facts: Facts) -> list[t
         needed_rules = rules.list_needed_rules(cluster, host, facts)
         if denied := [rule for rule in needed_rules if rule in firewall.denied]:
             fix = "delete it, then run bootstrap"
-            obstacles.append((f"ufw has a rule that denies {rules.summarize_rules(denied)}", fix))
-    return obstacles
+            problems.append((f"ufw has a rule that denies {rules.summarize_rules(denied)}", fix))
+    return problems

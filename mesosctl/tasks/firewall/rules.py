@@ -108,16 +108,18 @@ def list_needed_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Firewa
     return list(dict.fromkeys(rules))
 
 
-def _build_ufw_rules(port: Port, callers: list[str], firewall: FirewallFacts, *, public: bool) -> list[FirewallRule]:
+def _build_ufw_rules(
+    port: Port, caller_addresses: list[str], firewall: FirewallFacts, *, public: bool
+) -> list[FirewallRule]:
     """Return the ufw rules that open a port to everybody if it is public, or else to the callers' addresses."""
     everybody = [ANY_IPV4, ANY_IPV6] if firewall.ufw_ipv6 else [ANY_IPV4]
-    sources = everybody if public else callers
+    sources = everybody if public else caller_addresses
     # ufw has no zones, so "-" stands in for the zone's name.
     return [FirewallRule(store=UFW, zone="-", ports=port.span, source=source) for source in sources]
 
 
 def _build_firewalld_rules(
-    port: Port, callers: list[str], firewall: FirewallFacts, own_zones: list[Zone], *, public: bool
+    port: Port, caller_addresses: list[str], firewall: FirewallFacts, own_zones: list[Zone], *, public: bool
 ) -> list[FirewallRule]:
     """Return the runtime and permanent firewalld rules that open a port.
 
@@ -129,7 +131,7 @@ def _build_firewalld_rules(
     """
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
-    for source in callers:
+    for source in caller_addresses:
         openings += [
             (zone, source)
             for zone in _find_zones_for_source(source, firewall.zones, own_zones)
