@@ -2,14 +2,14 @@
 
 Marathon runs HTTP, HTTPS and TCP health checks itself, by sending a *probe* (a single request) to the task at each
 interval. Agents run the other kinds of health check, report the results in status updates, and kill their unhealthy
-tasks themselves. For each task, each check that Marathon runs is in one of these states:
+tasks themselves. A check that Marathon runs on a task is in one of these states:
 
     unprobed   no probe has finished since this Marathon became the leader
-    excused    every probe so far has failed, but within the grace period; the API shows the failure, but nothing else
+    excused    every probe so far has failed, but within the grace period; the failure is only shown in the API
     alive      the last probe passed; the first probe that passes ends the grace period
     failing    the last probe failed
 
-An instance is unhealthy if one check is failing, and healthy if all are alive. Otherwise its health is unknown.
+An instance is unhealthy if any check is failing, and healthy if all checks are alive. Otherwise its health is unknown.
 
 A *strike* is a failed probe that is blamed on the task. After `maxConsecutiveFailures` strikes in a row, the task is
 killed, unless that limit is 0. A bad HTTP response is always a strike. If a probe gets no connection, the network may
@@ -19,11 +19,11 @@ Invariants:
 
 - A health check has either one timer or one probe under way, so a task that hangs cannot make probes pile up.
 - Results belong to a task, so an instance's next task inherits neither health nor failures.
-- Results are not stored. Under a new leader, each check is unprobed again. A rolling upgrade does not rely on an old
-  instance while any of its checks is unprobed.
+- Results are not stored. Under a new leader, each check is unprobed again. A rolling upgrade does not count an old
+  instance as working while any of its checks is unprobed. The upgrade may therefore wait for the first probes.
 
 A readiness check starts the first time that `ReadinessChecks.ready` is called for a task, and is repeated until it has
-passed once. It never kills a task.
+passed once. A readiness check never kills a task.
 """
 
 from __future__ import annotations
@@ -46,10 +46,10 @@ from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 _FIRST_PROBE_DELAY_SECONDS = 5.0
 """The delay before the first health check of a running task, unless the check's interval is shorter."""
 _STRIKES_BEYOND_DOUBT = 2
-"""After this many strikes, `may_serve` no longer assumes that the network has caused a failed connection.
+"""After this many strikes, `may_serve` blames a failed connection on the task, and no longer on the network.
 
-One strike is not enough. The probe may have failed because of the network, and the network may have recovered just
-before Marathon tested the host.
+A single strike can be a mistake. The network may have been down during the probe, and may have recovered just before
+Marathon tested whether the host is reachable.
 """
 _MAX_ERROR_CHARACTERS = 300
 """How much of an error message is kept."""
@@ -64,7 +64,9 @@ class _Watch:
         """When the task started, on the monotonic clock."""
         self.results: list[HealthResult | None] = [None] * check_count
         self.excused: dict[int, HealthResult] = {}
-        """The last failure of each check that is in its grace period. The API shows it, but it decides nothing."""
+        """The last failure of each check that is in its grace period. The API shows these failures, but they do not
+        affect the task's health.
+        """
         self.unprobed: set[int] = set()
         """The checks that Marathon runs itself, and whose first probe has not finished yet."""
         self.unconnected: set[int] = set()
@@ -72,7 +74,8 @@ class _Watch:
         self.strikes: dict[int, int] = {}
         """For each failing check, its number of strikes in a row.
 
-        After a network fault this is -1, so that the next failure only brings the count back to 0.
+        The count is set to -1 when the host is found to be unreachable. The next failed probe is then forgiven too,
+        because that probe may have been sent before the network recovered.
         """
         self.timers: dict[int, Timer] = {}
 
@@ -127,9 +130,9 @@ class HealthChecks:
     def may_serve(self, instance: Instance, *, is_inherited: bool) -> bool:
         """Return whether the instance is probably still working, although Marathon may be unable to reach it.
 
-        The load balancer and DNS send traffic to such an instance if the app has no better one. Every check must either
-        be alive, or have passed before and now fail only for lack of a connection. Such a failure is tolerated until
-        the check has `_STRIKES_BEYOND_DOUBT` strikes.
+        The load balancer and DNS send traffic to such an instance if the app has no better instance. Each check must be
+        alive, with one exception: a check that has passed before may now fail for lack of a connection. This exception
+        ends when the check has `_STRIKES_BEYOND_DOUBT` strikes.
 
         `is_inherited` means that an earlier leader launched the instance. That leader's results are lost, so the checks
         are assumed to have passed before.
@@ -188,7 +191,8 @@ class HealthChecks:
         for number, check in enumerate(instance.app.healthChecks):
             if not is_run_by_agent(check):
                 watch.unprobed.add(number)
-                # As in the original Marathon, `delaySeconds` applies only to the checks that agents run.
+                # The first probe ignores the check's `delaySeconds`. As in Mesosphere's Marathon, that field applies
+                # only to the checks that agents run.
                 first_delay = min(check.intervalSeconds, _FIRST_PROBE_DELAY_SECONDS)
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
 
@@ -219,13 +223,14 @@ class HealthChecks:
             return
 
         check = instance.app.healthChecks[probe.number]
-        # Do this before any early return. Otherwise the check would never be probed again, and an upgrade would keep
-        # waiting for its first probe.
+        # Schedule the next probe and mark the check as probed before any of the returns below. Otherwise the check
+        # would never be probed again, and an upgrade would keep waiting for its first probe.
         self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
         self._mark_probed(instance, watch, probe.number)
 
         alive = _has_probe_passed(check, result)
-        # A probe that was under way when the agent was lost says nothing about the task.
+        # Ignore a 1xx response if the check asks for that (`alive` is None). Also ignore a failed connection if the
+        # agent was lost while the probe was under way, because that failure says nothing about the task.
         if alive is None or (not result.connected and instance.condition.unreachable):
             return
         if result.connected:
@@ -235,7 +240,8 @@ class HealthChecks:
             watch.unconnected.add(probe.number)
 
         cause = _describe_failure(result)
-        # Counting failures in the grace period would kill a slow starter every time, before it could become healthy.
+        # Failures in the grace period do not count. Otherwise a task that starts slowly would always be killed before
+        # it could become healthy.
         if not alive and self._is_in_grace_period(watch, check, watch.results[probe.number]):
             now = self._clock.now()
             watch.excused[probe.number] = HealthResult(alive=False, last_failure=now, last_failure_cause=cause)
@@ -317,7 +323,8 @@ class HealthChecks:
     def _record_result(self, instance: Instance, watch: _Watch, number: int, alive: bool, cause: str) -> None:
         """Update the result of one check, and publish events if the health of the check or the instance has changed.
 
-        Only changes are reported. Otherwise every probe would make Marathon examine the whole app again.
+        The `changed` callback makes Marathon examine the whole app again. So it is called only when the instance's
+        health changes, and not after every probe.
         """
         now = self._clock.now()
         health_before = self.healthy(instance)
@@ -368,6 +375,7 @@ class HealthChecks:
             return
 
         strikes = watch.strikes[probe.number] = watch.strikes.get(probe.number, 0) + 1
+        # With this strike `may_serve` becomes false, so Marathon must look at the app again.
         if strikes == _STRIKES_BEYOND_DOUBT:
             self._changed(instance.app_id)
         max_failures = instance.app.healthChecks[probe.number].maxConsecutiveFailures
@@ -442,9 +450,7 @@ class ReadinessChecks:
         self._timers: dict[tuple[str, int], Timer] = {}
 
     def ready(self, instance: Instance) -> bool:
-        """Return whether the instance has passed all its readiness checks. Also start the checks that have not
-        begun.
-        """
+        """Return whether the instance has passed all its readiness checks, and start any check that has not begun."""
         ready = True
         for number, check in enumerate(instance.app.readinessChecks):
             key = (instance.task_id, number)

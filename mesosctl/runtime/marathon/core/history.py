@@ -1,7 +1,7 @@
 """Keeps the recent events of each app and pod: who changed what, how deployments ended, what failed.
 
-A history has two kinds of events. *Changes* concern the app's definition and its deployments, and are stored together
-with the change itself. *Incidents* happen to instances, such as a crash or the loss of a host.
+A history has two kinds of events. *Changes* concern the app's definition, its deployments and its volumes. Each change
+is stored at once. *Incidents* happen to instances, such as a crash or the loss of a host.
 
 Each app's history is a single value in Marathon's store. To limit the writes, incidents are stored at most every
 `WRITE_INTERVAL_SECONDS`, and repetitions are counted instead of listed. So a crash loop of a thousand instances is one
@@ -22,7 +22,7 @@ from mesosctl.shared.marathon_model import Pod, format_version
 
 MAX_CHANGES = 100
 MAX_INCIDENTS = 30
-"""Incidents have a separate limit, so that many incidents never push the change that caused them out of the history."""
+"""Incidents have a separate limit. So a flood of crashes cannot push out the change that caused the crashes."""
 MAX_ENDED_TASKS = 10
 MAX_REMOVED_APPS = 100
 """The histories of this many removed apps are kept, so that users can still see who removed an app."""
@@ -84,10 +84,10 @@ class Histories:
         return self._apps.get(app_id) or AppHistory()
 
     def add(self, events: Iterable[tuple[str, HistoryEvent]]) -> list[HistoryChanged]:
-        """Add changes to the histories, and return the records that the caller must store.
+        """Add changes to the histories, and return the updated histories, which the caller must store.
 
         `events` has pairs of an app id and a change. If too many removed apps have a history, the oldest of these
-        histories are deleted.
+        histories are deleted. A deleted history is returned as None.
         """
         changed: dict[str, AppHistory | None] = {}
         for app_id, event in events:
@@ -116,12 +116,14 @@ class Histories:
         by: str | None = None,
         exit_status: int | None = None,
     ) -> None:
-        """Add an incident of a launched instance to its app's history, and have the history stored.
+        """Add an incident to the history of the instance's app, and store the history soon.
 
-        If the same incident has happened recently, and the app has not changed since, the two become one event with a
-        count. For a pod, `task` is the task of the affected container. `by` is the user who caused the incident, if
-        any.
+        Nothing is recorded if the instance has no task, or if the app has been removed. If the same incident has
+        happened recently, and the app has not changed since, the two incidents become one event with a count.
+
+        For a pod, `task` is the task of the affected container. `by` is the user who caused the incident, if any.
         """
+        # Find where the affected task runs. If no `task` is given, use the instance's first task.
         place = next(
             (candidate for candidate in list_task_places(instance) if task is None or candidate.task_id == task.id),
             None,
@@ -151,8 +153,12 @@ class Histories:
             self._save_soon(instance.app_id)
 
     def note_lost_volumes(self, instance: Instance) -> None:
-        """Record that an instance's volumes were given up. The instance that replaces it starts with empty volumes."""
-        # `site` is the instance's confirmed reservation, with its agent.
+        """Record that Marathon has abandoned an instance's persistent volumes, for example because their agent is gone.
+
+        The instance that replaces this instance starts with empty volumes.
+        """
+        # An instance has a `site` (an agent and a reservation) once its volumes are known to exist. A decommissioned
+        # instance was to be removed with its volumes anyway, so it has lost nothing.
         if instance.site and instance.goal is not Goal.DECOMMISSIONED:
             message = f"its volume on {instance.site.agent.host} was given up"
             self._add_volume_event(instance, EventKind.VOLUME_LOST, message)
@@ -177,16 +183,16 @@ class Histories:
     def _add_volume_event(self, instance: Instance, kind: EventKind, message: str) -> None:
         """Add an event about the instance's volumes, and store it at once.
 
-        The event counts as a change, not as an incident. An empty volume may cause many crashes, and those would push
-        an incident out of the history.
+        The event is kept among the changes. An empty volume may cause many crashes. If the event were kept among the
+        incidents, those crashes would push it out of the history.
         """
         event = HistoryEvent(self._clock.now(), kind.value, message, None, instance.app.version)
         self._effects.persist(self.add([(instance.app_id, event)]), lambda: None)
 
     def record_ended_tasks(self, instance: Instance) -> None:
-        """Remember where the instance's tasks ran, so that their logs can be found.
+        """Remember on which agent the instance's tasks ran, so that their logs can be found.
 
-        This does not write to the store. The places are stored along with the app's next event.
+        This method does not write to the store. The information is stored along with the app's next event.
         """
         if instance.task and (history := self._apps.get(instance.app_id)):
             places = list_task_places(instance)

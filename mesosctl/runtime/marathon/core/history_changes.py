@@ -1,10 +1,11 @@
 """Turns deployments into events for the history of each app and pod (see `history.py`).
 
-When a deployment starts, each affected app gets an event that describes its change. Each gets another event when the
-deployment succeeds or is cancelled. The functions return pairs of an app id and an event, for `Histories.add`.
+When a deployment starts, each affected app gets an event that describes its change. The app gets a second event when
+the deployment succeeds or is cancelled. The `make_*_events` functions return pairs of an app id and an event. The
+caller passes these pairs to `Histories.add`.
 
 Every user who can log in can read the history, but commands, labels and environment variables may contain secrets. So
-an event lists the names of the fields that changed, and shows old and new values only for numbers and images.
+an event lists the names of the fields that changed, and shows old and new values only for numbers and image names.
 """
 
 from __future__ import annotations
@@ -50,7 +51,8 @@ def make_start_events(
             instances = "1 instance" if new.instances == 1 else f"{new.instances} instances"
             kind, message = EventKind.CREATED, "created" if _is_parked(new) else f"created with {instances}"
         elif _is_unparked(old, new):
-            # Removing the label that parked the app is not reported as a change of its definition.
+            # A "parked" app is kept at 0 instances, and has a label that says so (see `_is_parked`). Starting the app
+            # removes the label. Report that as scaling, and not as a change of the definition.
             kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
         elif app_id in rolled_back_ids or not same_config(old, new):
             fields = dict(_find_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
@@ -68,23 +70,25 @@ def make_start_events(
 def _is_parked(spec: RunSpec) -> bool:
     """Return whether the app is parked: `mesosctl app apply` keeps it at 0 instances, and marks it with a label.
 
-    That command first creates an app with volumes in this state, and starts it with a second deployment. Cancelling the
-    second deployment then does not destroy the app and its volumes.
+    That command creates an app with persistent volumes in two deployments. The first creates the app parked, and the
+    second starts it. If the start is cancelled, the app is merely parked again, and its volumes are not destroyed.
     """
     return "MESOSCTL_SUSPENDED_BY" in spec.labels
 
 
 def _is_unparked(old: RunSpec, new: RunSpec) -> bool:
-    """Return whether a parked app is started, and nothing but its labels and its number of instances changes."""
+    """Return whether the change from `old` to `new` only starts a parked app.
+
+    The labels and the number of instances may differ, but nothing else.
+    """
     if not _is_parked(old) or _is_parked(new):
         return False
     return same_config(msgspec.structs.replace(old, labels=new.labels), new)
 
 
 def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
-    """Return an event for each app of a deployment that has succeeded. The message says how long the deployment
-    took.
-    """
+    """Return an event for each app of a deployment that has succeeded, with the time that the deployment took."""
+    # A deployment's version is the timestamp of its start.
     message = f"deployment finished after {format_duration(round(now - parse_version(deployment.version)))}"
     event = _make_event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
@@ -119,10 +123,10 @@ def _make_event(
 
 
 def _find_differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
-    """Yield a pair for each place at which two JSON values differ.
+    """Compare two JSON values, and yield each field that differs.
 
-    A pair has the dotted path of the place, and a text such as " (1 → 2)". The text is empty if the values must not be
-    shown.
+    A field is yielded as its dotted path and a text with both values, such as `("cpus", " (1 → 2)")`. The text is empty
+    if the values must not be shown. `path` is the path of `old` and `new` within the definition, or "" at the top.
     """
     if old == new or path in _IGNORED_VERSION_FIELDS:
         return

@@ -1,13 +1,13 @@
 """Distinguishes a task that does not answer from a host that Marathon cannot reach.
 
 If a health check gets no connection, the network between Marathon and the host may be at fault, and not the task. So
-after such a failure, Marathon connects to the port of the Mesos agent on that host. If that succeeds, the host is
-reachable and the task is to blame.
+after such a failure, Marathon connects to the port of the Mesos agent on that host. If that connection succeeds, the
+host is reachable and the task is to blame.
 
 A firewall may block the agent's port permanently. The host would then always seem unreachable, and Marathon would never
-kill its hanging tasks. To detect this, the port is also tested right after a task on the host has answered, when the
-network is known to work. If two of these tests fail, the port is considered firewalled, and the host is assumed to be
-reachable.
+kill the hanging tasks on that host. To detect such a firewall, Marathon also tests the port right after a task on the
+host has answered a health check. At that moment the network is known to work. If two of these tests fail, the port is
+considered firewalled, and the host is assumed to be reachable.
 """
 
 from __future__ import annotations
@@ -54,8 +54,8 @@ class HostReachability:
     def with_agent_port(self, instance: Instance) -> Instance:
         """Return the instance with its agent's port filled in.
 
-        Marathon learns the port from the agent's offers. It is stored with the instance, because the next leader may
-        get no offer from that agent.
+        Marathon learns the port from the agent's resource offers. The port is stored with the instance, because the
+        next leading Marathon may get no offer from that agent.
         """
         port = self._ports.get(instance.agent.id) if instance.agent else None
         if instance.task is None or port in (None, instance.task.agent_port):
@@ -63,9 +63,9 @@ class HostReachability:
         return replace(instance, task=replace(instance.task, agent_port=port))
 
     def note_answer(self, instance: Instance) -> None:
-        """Test whether the agent's port is open to Marathon, now that a task on its host has answered.
+        """Note that the instance has answered a health check, and test whether a firewall blocks its agent's port.
 
-        Nothing is done if the port is known to be open, is being tested, or was recently found to be firewalled.
+        The test is skipped if the port is known to be open, is being tested, or was recently found to be firewalled.
         """
         assert instance.agent
         agent_id = instance.agent.id
@@ -89,7 +89,8 @@ class HostReachability:
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a connection to an agent's port, and pass it to the waiting callbacks."""
-        # A probe of a host has the agent's id in place of a task's.
+        # `Probe` also serves for the health checks of tasks. `_connect` has put the agent's id into its `task_id`
+        # field.
         agent_id = probe.task_id
         if result.connected:
             self._open.add(agent_id)

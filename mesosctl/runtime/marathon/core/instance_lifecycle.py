@@ -1,37 +1,36 @@
 """The life of a Marathon instance: how status updates change it, and how it is killed and replaced.
 
-An instance is one copy of an app or a pod. It outlives its tasks: each task that it gets is a new *incarnation*.
-`InstanceLifecycle` applies the status updates from Mesos and the requests to stop an instance. It uses `KillQueue` to
-send kills, and `UnreachableTimers` to apply an app's `unreachableStrategy`.
+An instance is one copy of an app or a pod. When its task ends, the same instance can get a new task. These successive
+runs are numbered, and are called *incarnations*. `InstanceLifecycle` applies the status updates from Mesos and the
+requests to stop an instance. It uses `KillQueue` to send kills, and `UnreachableTimers` to handle lost agents.
 
 An instance's *condition* is the state of its current task:
 
     Scheduled → Provisioned → Staging → Starting → Running → Killing → ended (Failed, Killed, Gone …)
 
 A task can skip conditions, and can become Unreachable and come back. An app's `unreachableStrategy` sets two delays.
-After the first, an unreachable instance becomes UnreachableInactive and is replaced. After the second, it is removed.
-With the default strategy it is replaced at once, and `fallbacks.py` decides when it is removed.
+After the first delay, an unreachable instance becomes UnreachableInactive and is replaced. After the second delay, the
+instance is removed. The default strategy replaces the instance at once, and `fallbacks.py` decides when to remove it.
 
-An instance's *goal* determines what happens when its task has ended:
+An instance's *goal* determines what happens to the instance when its task has ended:
 
-    Running           it is Scheduled again, as the next incarnation; after a failure, once the backoff has passed
-    Stopped           it becomes Reserved: it keeps its volumes, and waits for `run_again`
+    Running           it is Scheduled again, as the next incarnation; after a failure, a delay (the backoff) comes first
+    Stopped           it gets the condition Reserved: it keeps its volumes, and waits for `run_again`
     Decommissioned    it is removed, and its reservation is released
 
 A *reservation* is the resources and persistent volumes that are set aside for an instance on one agent. A *hold* keeps
-an instance stopped while a client reads or fills its volumes. `put(…, quiet=True)` stores an instance without
-publishing an event.
+an instance stopped while a client reads or fills the instance's volumes, for example for a backup.
 
 Invariants:
 
 - An instance has one incarnation at a time, and each incarnation has its own task ids. So a late status of an earlier
   task cannot change the instance.
-- A task that belongs to no instance is killed. So Marathon can give up a task that it cannot reach: the task is killed
-  if it ever returns.
-- An update is acknowledged only when its consequences are stored. If the leader dies first, the agent repeats the
-  update to the next leader.
+- A task that belongs to no instance is killed. This lets Marathon *give up* an unreachable task, which means to treat
+  the task as ended. If the task ever returns, it is killed.
+- An update is acknowledged only when its consequences are stored. If the leading Marathon dies first, the agent repeats
+  the update to the next leader.
 - Goals are stored, but kills and timers are not. A new leader derives both from the goal and the condition.
-- A kill is sent only when the goal is stored, so the next leader knows which instances are being stopped.
+- A kill is sent only after the goal is stored, so the next leader knows which instances are being stopped.
 """
 
 from __future__ import annotations
@@ -80,7 +79,10 @@ _replace = msgspec.structs.replace
 _DEFAULT_GRACE_SECONDS = 3.0
 """The grace period that an executor grants a task without a kill policy."""
 _FAILURES = frozenset({Condition.FINISHED, Condition.FAILED, Condition.ERROR, Condition.DROPPED, Condition.GONE})
-"""The final conditions that Marathon did not ask for. After such an end, the next task waits for the backoff."""
+"""The final conditions that make the next task wait for the backoff.
+
+Finished is among them, because an app's task is not meant to exit, even with status 0.
+"""
 _LAST_TASK_FAILURE_STATES = frozenset(
     {
         TaskState.TASK_FAILED,
@@ -93,7 +95,7 @@ _LAST_TASK_FAILURE_STATES = frozenset(
 )
 """States that clients see as an app's `lastTaskFailure`."""
 _KILLED_AS_UNHEALTHY = "Task was killed since health check failed. Reason: "
-"""The wording of the original Marathon, which is kept because tools search for it."""
+"""The wording of Mesosphere's Marathon. It is kept because other tools search for this text."""
 _BY_IMPORTANCE = (
     Condition.UNREACHABLE,
     Condition.KILLING,
@@ -109,7 +111,10 @@ _BY_IMPORTANCE = (
     Condition.KILLED,
     Condition.FINISHED,
 )
-"""The conditions of a pod's containers, most important first. The pod's instance takes the most important one."""
+"""The conditions of a pod's containers, most important first.
+
+The pod's instance gets the first condition in this list that any of its containers has.
+"""
 _LOST = (Condition.DROPPED, Condition.GONE, Condition.UNKNOWN)
 _NOT_RUNNING_YET = (Condition.STAGING, Condition.STARTING)
 _ENDED_IN_LAUNCH = (
@@ -117,10 +122,15 @@ _ENDED_IN_LAUNCH = (
     TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED,
     TaskStatus.Reason.REASON_TASK_KILLED_DURING_LAUNCH,
 )
+"""The reasons that Mesos gives for a task that ended before its command was started."""
 
 
 class InstanceLifecycle:
     """Changes instances as their tasks change, and stops them on request.
+
+    `instances` is the store of instances. Its `put` also publishes an event, unless `quiet` is set. `launcher` starts
+    new tasks, `replaced` remembers removed instances whose tasks may still run, and `sight` tests whether a host is
+    reachable.
 
     `definition` returns the newest definition of an instance's app. `reconcile_soon` makes Marathon compare the changed
     apps with their desired state. It is called after a timer has changed an instance.
@@ -159,7 +169,8 @@ class InstanceLifecycle:
     def resume(self, instance: Instance) -> None:
         """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""
         self._crashes.resume(instance)
-        # Older releases of mesosctl did not store a container's host name. Take it from the running container.
+        # An instance with volumes keeps its container's host name across restarts. Older releases of mesosctl did not
+        # store that name, so take it from the running container.
         if (with_hostname := with_running_hostname(instance)) is not instance:
             instance = with_hostname
             self._instances.put(instance, quiet=True)
@@ -171,8 +182,9 @@ class InstanceLifecycle:
             self.kill(instance)
         elif instance.condition is Condition.RUNNING:
             self._health.watch(instance)
-            # Restore the result of the health check that the agent runs. Health results are not stored separately, and
-            # `handle_status` would ignore a status that only repeats the last status.
+            # Restore the result of the health check that the agent runs. That result is stored only as part of the
+            # task's last status. Waiting for the master to repeat the status would not help, because `handle_status`
+            # ignores repetitions.
             if instance.task and instance.task.status:
                 self._health.record_agent_result(instance, instance.task.status)
 
@@ -195,8 +207,9 @@ class InstanceLifecycle:
             return
 
         task = next(task for task in instance.tasks if task.id == task_id)
-        # The answer to a reconciliation can overtake an earlier update, which then arrives late. Ignore that update: if
-        # a running task went back to Staging, `check_overdue` would kill it.
+        # Marathon regularly asks the master for the current status of its tasks, which Mesos calls reconciliation. The
+        # answer "Running" can overtake an earlier update "Staging". Ignore the late update. If a running task went back
+        # to Staging, `check_overdue` would kill the task.
         if condition in _NOT_RUNNING_YET and task.started_at is not None:
             acknowledge()
             return
@@ -231,6 +244,7 @@ class InstanceLifecycle:
     def _publish_task_state(self, instance: Instance, status: TaskStatus) -> None:
         """Publish a task's new state and, if it is a failure, store it as the app's `lastTaskFailure`."""
         event = self._publish(events.status_update(instance, status.task_id.value, status))
+        # The app is not to blame if its host is shutting down, or if the launch never reached the agent.
         if is_host_stopping(status) or _is_launch_lost(instance, status):
             return
         if status.state in _LAST_TASK_FAILURE_STATES:
@@ -241,6 +255,7 @@ class InstanceLifecycle:
 
     def _record_forced_kill(self, instance: Instance, task: InstanceTask, status: TaskStatus) -> None:
         """Add an incident to the history if the task was killed because it did not stop within its grace period."""
+        # The label `KILLED_AFTER` marks the last status of such a task, and holds the grace period in seconds.
         if instance.agent and (seconds := label_value(status.labels, KILLED_AFTER)):
             message = f"instance on {instance.agent.host} did not stop within its grace period of {seconds} s"
             self._history.record_incident(instance, EventKind.GRACE_EXCEEDED, f"{message}, and was killed", task)
@@ -275,7 +290,10 @@ class InstanceLifecycle:
         self.kill(instance)
 
     def remove_ended(self, instance: Instance) -> None:
-        """Remove a replaced, unreachable instance whose task must have ended, although the master has not said so."""
+        """Remove an unreachable instance that has been replaced.
+
+        The caller has concluded that the instance's task has ended, although the master has not reported an end.
+        """
         self._remove(instance, Condition.GONE)
 
     def suspend(self, instance: Instance) -> None:
@@ -292,10 +310,13 @@ class InstanceLifecycle:
         self.kill(instance)
 
     def run_again(self, instance: Instance, app: RunSpec) -> None:
-        """Queue a new task for a suspended instance. If its old task is still stopping, the new task waits for that."""
+        """Queue a new task for a suspended instance. If the old task is still stopping, the new task starts after
+        it.
+        """
         instance = _replace(instance, goal=Goal.RUNNING)
         if instance.task is None:
-            # The sizes of the volumes may be known only from the old definition. Record them before it is replaced.
+            # `app` is about to replace the instance's old definition, which may be the only source for the sizes of the
+            # existing volumes. So copy those sizes into the instance first.
             instance = with_volumes(instance, recorded_volumes(instance))
             instance = _replace(instance, app=app, condition=Condition.SCHEDULED, since=self._clock.now())
         self._instances.put(instance)
@@ -313,7 +334,8 @@ class InstanceLifecycle:
     def check_overdue(self, seconds_observable: Callable[[Instance], float]) -> None:
         """Give up launches that the master never confirmed, and kill tasks that take too long to start.
 
-        `seconds_observable` returns for how long Marathon has been able to receive status updates of an instance.
+        `seconds_observable(instance)` returns the seconds since Marathon became able to receive the instance's status
+        updates.
         """
         for instance in self._instances.all():
             if instance.task is None:
@@ -337,13 +359,14 @@ class InstanceLifecycle:
     ) -> None:
         """Store the new condition of an instance that still has a task, then call `then`.
 
-        If the instance has become unreachable, start the timers of its `unreachableStrategy`. If it was being stopped
-        anyway, give it up instead. If the instance is reachable, cancel those timers, and start its health checks once
-        it runs.
+        If the instance has become unreachable, start the timers of its `unreachableStrategy`. But if the task was being
+        stopped anyway, give the task up instead. If the instance is reachable, cancel those timers, and start the
+        health checks once the task runs.
         """
         now = self._clock.now()
         if instance.condition is Condition.UNREACHABLE_INACTIVE and condition is Condition.UNREACHABLE:
-            # The instance has been replaced, and must not count again. The timer for its removal keeps running.
+            # The instance has already been replaced. Keep it inactive, so that it does not count towards the app's
+            # instances again. The timer for its removal keeps running.
             self._instances.put(instance, then, quiet=True)
             return
 
@@ -363,7 +386,8 @@ class InstanceLifecycle:
 
             self._instances.put(updated, then, quiet=is_same_condition)
             self._unreachable.start_timers(updated)
-            # The host may return as a new agent that still has the volumes. Marathon would see that only in an offer.
+            # The host may return under a new agent id, and still have the volumes. Marathon would notice that only in a
+            # resource offer, so ask for offers.
             if updated.reservation and not is_same_condition:
                 self._launcher.look_for_reservation()
             return
@@ -384,7 +408,8 @@ class InstanceLifecycle:
 
         `then` is called once the change is stored.
         """
-        # Drop an unconfirmed reservation. It may never have been made, and then no offer would ever contain it.
+        # A reservation is confirmed once Marathon has seen that it exists. Drop an unconfirmed reservation: Mesos may
+        # never have made it, and the instance would then wait forever for an offer that contains it.
         kept_reservation = instance.reservation if instance.reservation and instance.reservation.confirmed else None
         is_suspended = instance.goal is Goal.STOPPED and (kept_reservation or instance.hold)
         is_kept = instance.goal is Goal.RUNNING or is_suspended
@@ -416,7 +441,8 @@ class InstanceLifecycle:
             move=_update_move_after_task(instance),
         )
         self._instances.put(next_incarnation, then)
-        # A moving or held instance may need new volumes (a "site"), although it launches no task.
+        # Some instances need new volumes (a "site") although they launch no task: an instance that is moving to another
+        # agent, or a held instance without volumes. Ask for offers to create those volumes.
         if next_incarnation.needs_site:
             self._launcher.look_for_site()
         if instance.goal is Goal.RUNNING:
@@ -461,8 +487,8 @@ class InstanceLifecycle:
     def _give_up(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
         """Stop waiting for the instance's unreachable task, and treat the task as ended.
 
-        An instance with a reservation is kept, because its agent may return and offer the reservation again. Only a
-        decommissioned instance is removed even then.
+        An instance with a reservation is kept, because its agent may return and offer the reservation again. The
+        instance is removed if it has no reservation, or if its goal is Decommissioned.
         """
         # Removing the instance would release its volumes, and destroy the data when the agent returns.
         if instance.reservation and instance.goal is not Goal.DECOMMISSIONED:
@@ -492,7 +518,7 @@ class InstanceLifecycle:
             self._instances.put(_replace(instance, condition=Condition.UNREACHABLE_INACTIVE))
 
     def _expunge(self, instance_id: str) -> None:
-        """Remove an instance that is still unreachable."""
+        """Remove an instance when the second delay of `unreachableStrategy` is over, unless its agent has returned."""
         instance = self._instances.get(instance_id)
         if instance and instance.condition.unreachable:
             self._remove(instance, instance.condition)
@@ -514,7 +540,7 @@ class InstanceLifecycle:
             self._replaced.add(instance)
 
     def _forget(self, instance: Instance) -> None:
-        """Drop the timers, kills and check results of the instance's current tasks."""
+        """Drop the timers, kills and check results of the instance's tasks, and record where the tasks ran."""
         self._history.record_ended_tasks(instance)
         self._unreachable.cancel_timers(instance.id)
         for task in instance.tasks:
@@ -560,11 +586,11 @@ class KillQueue:
 
     Clients may reach a task through the cluster's load balancer (the *ingress*), or through a virtual IP address (VIP)
     of the DNS service. Both must stop sending requests before the task is killed. So a task passes through these
-    stages, and `on_task_ended` takes it out of any stage:
+    stages, and `on_task_ended` takes the task out of any stage:
 
-        leaving    the ingress and VIPs get time to drop the task; skipped if they do not serve it
-        waiting    until fewer than `kill_chunk` kills are under way
-        sent       the kill is repeated every `kill_retry` seconds, because Mesos may lose it
+        leaving    the ingress and VIPs get time to drop the task; skipped if they send it no requests
+        waiting    the kill waits until fewer than `options.kill_chunk` kills are under way
+        sent       the kill is repeated every `options.kill_retry` seconds, because Mesos may lose it
     """
 
     def __init__(
@@ -593,6 +619,7 @@ class KillQueue:
 
     @property
     def has_names(self) -> bool:
+        """Whether the cluster seems to have the service for DNS names and VIPs."""
         return self._names_seen is not None and self._clock.monotonic() - self._names_seen < _ASSUME_PRESENT_SECONDS
 
     def note_ingress(self) -> None:
@@ -610,6 +637,7 @@ class KillQueue:
             return
         if self._is_served(instance) and not self.pending(instance.task_id):
             self._leaving[instance.task_id] = self._clock.after(INGRESS_NOTICE_SECONDS, lambda: self._enqueue(instance))
+            # The ingress and the DNS service follow Marathon's events. This event prompts them to drop the task.
             self._effects.publish(events.add_timestamp(events.instance_changed(instance), self._clock.now()))
         else:
             self._enqueue(instance)
@@ -670,9 +698,10 @@ class KillQueue:
         self._effects.kill(task_id, agent, self._choose_kill_policy(instance))
 
     def _choose_kill_policy(self, instance: Instance) -> KillPolicy | None:
-        """Return the kill policy with the longer grace period: from the instance's own definition or from the newest.
+        """Return the kill policy to send with a kill, or None if there is no policy to send.
 
-        So if a deployment raises the grace period, the old tasks that it replaces already get the longer time.
+        The policies of the instance's own definition and of the app's newest definition are compared, and the longer
+        grace period wins. So if a deployment raises the grace period, the old tasks already get the longer time.
         """
         own, newest = instance.app, self._definition(instance)
         if isinstance(own, Pod):
@@ -735,6 +764,8 @@ class UnreachableTimers:
 
         # The times count from the loss of the agent, so a change of leader does not start them again.
         seconds_gone = max(0.0, self._clock.now() - instance.lost_at)
+        # With the default strategy, `fallbacks.py` decides when the instance is removed. `REMEMBER_SECONDS` (a day) is
+        # only the upper limit.
         expunge_after = REMEMBER_SECONDS if strategy == DEFAULT_STRATEGY else strategy.expungeAfterSeconds
         seconds_connected = self._clock.monotonic() - self._connected_at
         until_inactive = _compute_time_left(strategy.inactiveAfterSeconds, seconds_gone, seconds_connected)
@@ -772,9 +803,10 @@ def _compute_time_left(seconds_allowed: float, seconds_gone: float, seconds_conn
     gone_before_connecting = seconds_gone - seconds_connected
     if gone_before_connecting <= seconds_allowed:
         return seconds_allowed - seconds_gone
-    # The time ran out while Marathon had no master. Perhaps the agent is fine, and the master was cut off from both
-    # Marathon and the agent. Then the agent will return at its next attempt to register. The longer it was cut off, the
-    # longer it pauses between attempts. So wait as long again as it was gone, but at most `RETURN_SECONDS`.
+    # The time ran out while Marathon had no master. The agent may be fine, because the master may have been cut off
+    # from both Marathon and the agent. In that case the agent will return at its next attempt to register. An agent's
+    # pauses between attempts grow with the length of the outage. So after connecting, wait for as long as the agent had
+    # been gone until then, but at most `RETURN_SECONDS`.
     return min(gone_before_connecting, RETURN_SECONDS) - seconds_connected
 
 
@@ -841,11 +873,11 @@ def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
 
 
 def _update_move_after_task(instance: Instance) -> Relocation | None:
-    """Return the instance's move to another agent, updated for the end of the instance's tasks.
+    """Return the record of the instance's move to another agent, updated now that the instance's tasks have ended.
 
-    `switched_at` is the first incarnation that may have written to the copied volumes. If that incarnation's tasks
-    never started, they wrote nothing. In that case `switched_at` advances to the next incarnation, so that the move can
-    still be cancelled.
+    A move copies the volumes to the new agent, and can be cancelled until a task may have written to the copies.
+    `switched_at` is the number of the first incarnation that may have written. If the tasks of that incarnation never
+    started, they wrote nothing. So `switched_at` advances to the next incarnation, and the move can still be cancelled.
     """
     move = instance.move
     if move and move.switched_at == instance.incarnation and all(map(_never_started, instance.tasks)):
@@ -864,16 +896,16 @@ def _never_started(task: InstanceTask) -> bool:
 
 
 def _is_launch_lost(instance: Instance, status: TaskStatus) -> bool:
-    """Return whether the launch never reached the agent.
+    """Return whether the status shows that the task's launch never reached the agent.
 
-    The sign is that an unreachable agent returns and does not know the task, and that the task was never seen running.
+    That is assumed if the task was never seen running, and its unreachable agent has returned without knowing the task.
     """
     is_unknown = status.state is TaskState.TASK_GONE and status.reason is TaskStatus.Reason.REASON_RECONCILIATION
     return is_unknown and instance.condition.unreachable and all(task.started_at is None for task in instance.tasks)
 
 
 def _is_same_status(last: TaskStatus, status: TaskStatus) -> bool:
-    """Return whether two statuses differ at most in when and why they were sent."""
+    """Return whether two statuses report the same state, health, check result and container details."""
     return (last.state, last.healthy, last.check_status, last.container_status) == (
         status.state,
         status.healthy,
