@@ -328,18 +328,18 @@ class HealthChecks:
         """
         now = self._clock.now()
         health_before = self.healthy(instance)
-        last = watch.results[number] or HealthResult(alive=False)
-        was_alive = watch.results[number] is not None and last.alive
+        previous_result = watch.results[number] or HealthResult(alive=False)
+        was_alive = watch.results[number] is not None and previous_result.alive
 
         if alive:
-            first_success = now if last.first_success is None else last.first_success
+            first_success = now if previous_result.first_success is None else previous_result.first_success
             new_result = _replace(
-                last, alive=True, consecutive_failures=0, first_success=first_success, last_success=now
+                previous_result, alive=True, consecutive_failures=0, first_success=first_success, last_success=now
             )
         else:
-            failures = last.consecutive_failures + 1
+            failures = previous_result.consecutive_failures + 1
             new_result = _replace(
-                last, alive=False, consecutive_failures=failures, last_failure=now, last_failure_cause=cause
+                previous_result, alive=False, consecutive_failures=failures, last_failure=now, last_failure_cause=cause
             )
         is_first_result = watch.results[number] is None
         watch.results[number] = new_result
