@@ -1,6 +1,7 @@
 """What a cluster is, as immutable values: its hosts, its settings, and what mesosctl stores about it.
 
-The inventory is the YAML file that declares a cluster. Three packages deal with it, each built on the previous one:
+The inventory is the YAML file that declares a cluster. Three packages deal with the inventory, and each builds on the
+package before it:
 
 - `mesosctl.settings` is the language in which keys are declared. It has the kinds of values, such as a port or a list,
   and reports a wrong value with its line. It does not know which keys exist.
@@ -9,9 +10,11 @@ The inventory is the YAML file that declares a cluster. Three packages deal with
 - `mesosctl.inventory` works with inventory files. It reads a file into these classes, makes the checks that involve
   several keys, and edits and writes files.
 
-Start with `cluster.py` and `host.py`. The other sections have a module for each subject, such as `zookeeper.py`, and
-their classes can all be imported from this package. Modules such as `state.py`, `record.py` and `vault.py` describe
-what is stored on the operator's machine and on the hosts. Their classes must be imported from the modules themselves.
+Start with `cluster.py` and `host.py`. Each of the other sections has its own module, such as `zookeeper.py`. The
+classes of all sections can be imported directly from this package.
+
+Modules such as `state.py`, `record.py` and `vault.py` describe what is stored on the operator's machine and on the
+hosts. This package does not re-export the classes of those modules.
 """
 
 from mesosctl.model.cluster import MOVING, AnyCluster, Cluster, DeclaredCluster

@@ -1,11 +1,12 @@
 """The cluster as an immutable value, which holds the hosts and all sections of an inventory.
 
-Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` completes it with what the hosts report, and returns
-a `Cluster`.
+Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` completes that object with what the hosts report,
+and returns a `Cluster`.
 
 Each field that is declared with `setting(default, kind, description)` or `inventory_key(kind, description)` is a
-top-level key of the inventory. The kind parses the key's value, and the description is shown to users. In those
-descriptions, "bundled" means mesosctl's own implementations of Mesos and Marathon, as opposed to Apache's.
+top-level key of the inventory. The kind parses the key's value, and the description is shown to users. `common=True`
+makes `mesosctl init` show the key in a new inventory. In the descriptions, "bundled" means mesosctl's own
+implementations of Mesos and Marathon, as opposed to Apache's.
 """
 
 from __future__ import annotations
@@ -63,8 +64,9 @@ MOVING = "moving"
 
 
 FIRST_EDITION, LATEST_EDITION = 1, 2
-"""The lowest and highest value of the key `defaults`, which selects an *edition*: a numbered set of default
-settings.
+"""The lowest and highest value of the key `defaults`.
+
+That key selects an *edition*, which is a numbered set of default settings.
 """
 
 
@@ -72,10 +74,10 @@ settings.
 class DeclaredCluster:
     """A cluster as it is loaded: the top-level keys of its inventory, and what this machine has stored about it.
 
-    That is enough to validate the inventory, to log in to hosts and to call the cluster's APIs. It is not enough to
-    configure a host, because addresses, ZooKeeper ids and certificates may be missing or out of date.
+    A declared cluster is enough to validate the inventory, to log in to hosts and to call the cluster's APIs. It is not
+    enough to configure a host, because addresses, ZooKeeper ids and certificates may be missing or out of date.
 
-    A few top-level keys, such as `ssh`, have no field here. `mesosctl.inventory.spec` declares them.
+    A few top-level keys, such as `ssh`, have no field here. `mesosctl.inventory.spec` declares those keys.
     """
 
     name: str = field(
@@ -95,8 +97,8 @@ class DeclaredCluster:
     )
     """The number of the edition. With None, no edition applies, and each key has the default that its field declares.
 
-    In the description, "lists" is the form of inventory that lists hosts by role (`masters: […]`) instead of under
-    `hosts`. An existing cluster keeps its edition when mesosctl is upgraded.
+    An existing cluster keeps its edition when mesosctl is upgraded. In the description above, "with lists" means an
+    inventory that lists its hosts by role (`masters: […]`), instead of under the key `hosts`.
     """
     secure: bool | str = setting(
         False,
@@ -118,7 +120,7 @@ class DeclaredCluster:
             example="{node1: {roles: [master]}}",
         )
     )
-    """Holds all hosts, also if the inventory lists them by role instead of using this key."""
+    """This field has all hosts, even if the inventory lists them by role instead of using this key."""
     optional_roles: tuple[Role, ...] = setting(
         (),
         ListOf(one_of(Role.INGRESS), example="ingress"),
@@ -193,8 +195,8 @@ class DeclaredCluster:
         MarathonSettings(), Section(MarathonSettings), "Marathon: the hosts with the role marathon.", common=True
     )
 
-    # The remaining fields are not keys of the inventory. They are filled in while it is loaded, or by a running
-    # command.
+    # The remaining fields are not keys of the inventory. They are filled in while the inventory is loaded, or by a
+    # running command.
     path: Path
     """The inventory file that the cluster was read from."""
     origins: Origins = Origins()
@@ -206,7 +208,7 @@ class DeclaredCluster:
     record: Record | None = None
     """What the ZooKeeper and master hosts have stored about the cluster, such as its list of hosts.
 
-    `resolve_cluster` sets it. It shows the state before the current command.
+    `resolve_cluster` sets this field. The record shows the state from before the current command.
     """
     vault: Vault | None = None
     """The certificates and passwords of a secured cluster."""
@@ -215,19 +217,20 @@ class DeclaredCluster:
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys that encrypt the secrets of apps. A command sets them when it works on the hosts."""
     shared_login: SharedLogin = SharedLogin()
-    """How far the cluster is in giving each agent its own credential.
+    """The progress of the switch from one credential for all agents to a credential for each agent.
 
-    In earlier releases of mesosctl, all agents shared one credential. A command sets this field if it finds that
-    credential on the hosts.
+    Clusters that older versions of mesosctl have set up use one shared credential. A command sets this field if it
+    finds that credential on the hosts.
     """
     bundles: Mapping[Platform, Bundle] = field(default_factory=dict, hash=False)
-    """The tarball of mesosctl's own Mesos and Marathon for each platform (Python, architecture, libc) among the
-    hosts.
+    """The tarball of mesosctl's own Mesos and Marathon for each platform among the hosts.
+
+    A platform is a combination of Python, architecture and libc. This field is unrelated to the key `bundle`.
     """
     own: Mapping[type, Any] = field(default_factory=dict, hash=False)
     """The values of the inventory sections that are declared outside this package, keyed by class, such as `Ingress`.
 
-    Use the method `settings` to read them.
+    Use the method `settings` to read these values.
     """
     derived: dict[Any, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """Values derived from the cluster, cached by `once_per_cluster`."""
@@ -292,7 +295,7 @@ class DeclaredCluster:
             secrets += self.mesos.authentication.credentials.values()
         if self.vault:
             # Prometheus (METRICS), the DNS service (NAMES) and each agent log in with a password that is derived from
-            # the vault. The first derived password is the one in use.
+            # the vault. `derive_passwords` returns the current password first.
             principals = (METRICS, NAMES, *(agent_principal(host.name) for host in self.with_role(Role.AGENT)))
             secrets += [Secret(LITERAL, self.vault.derive_passwords(name)[0]) for name in principals]
 

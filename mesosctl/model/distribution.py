@@ -49,7 +49,10 @@ TARBALL = Section(Tarball)
 
 @frozen()
 class MesosTarball:
-    """A build of Apache Mesos, packed as `make install` lays it out below the prefix (sbin, bin, lib, libexec…)."""
+    """A tarball with a build of Apache Mesos.
+
+    The tarball has the folders that `make install` creates below the prefix: sbin, bin, lib, libexec and so on.
+    """
 
     tarball: str = field(
         metadata=inventory_key(
@@ -105,10 +108,10 @@ class MesosPackages:
 
 @frozen()
 class Clusterd(MesosPackages):
-    """Clusterd, the maintained fork of Apache Mesos, from its maker's packages.
+    """Clusterd, the maintained fork of Apache Mesos, installed from its maker's packages.
 
-    The operator cannot set the inherited field `repository`. The repository is derived from `mirror` for each operating
-    system.
+    The operator cannot set the inherited field `repository`. Instead, mesosctl derives the repository for each
+    operating system from `mirror`.
     """
 
     PACKAGE: ClassVar[str] = "aventer-mesos"
@@ -170,7 +173,7 @@ class Bundle:
     def name(self) -> str:
         """The name of the release on hosts, such as `0.2.0-1f0c33e9`.
 
-        The checksum tells two builds of a version apart.
+        The name includes the checksum, so that two builds of the same version have different names.
         """
         return f"{self.version}-{self.sha256[:8]}" if self.version else self.sha256[:12]
 
@@ -215,7 +218,10 @@ class Capability(Enum):
     HOST_SHUTDOWN = auto()
     """Agents stop their tasks gracefully when their host shuts down."""
     QUICK_DETECTION = auto()
-    """Masters can distinguish a host that has gone silent from an agent that restarts, and so need not wait as long."""
+    """Masters can tell a host that has gone silent from an agent that only restarts.
+
+    The masters can therefore replace the tasks of a lost host sooner.
+    """
     DOCKER_ON_CGROUP_V2 = auto()
     CONTAINER_PROXY = auto()
     """Agents pass the proxy's variables on to tasks, including those in Docker containers."""
@@ -243,15 +249,16 @@ class Capability(Enum):
     RECONFIGURE_AGENTS = auto()
     """An agent keeps its id through any change of its resources and attributes."""
     DOMAINS_OF_AGENTS_ALONE = auto()
-    """Masters without a fault domain accept agents that have one."""
+    """Agents may have a fault domain (a zone and region) even if the masters have no fault domain."""
     ENDLESS_ABSENCE = auto()
     """Tasks keep running while their agent's process is down, no matter for how long."""
     SET_ASIDE = auto()
     """Masters and agents report stored records that they could not read, and have therefore moved out of the way."""
     TLS_WITHOUT_SETUP = auto()
-    """TLS needs no extra settings.
+    """TLS works without the extra settings that Apache Mesos needs.
 
-    The programs use modern ciphers and present no certificate as clients, and executors need no certificate.
+    The programs use modern ciphers by default. They present no certificate when they act as clients, and executors need
+    no certificate.
     """
     EXECUTOR_TOKENS = auto()
     """An agent that issues tokens to executors accepts them without a further flag."""
@@ -275,11 +282,11 @@ CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
     MarathonKind.BUNDLED: _PROVIDED_BY_BUNDLED_MARATHON,
     MarathonKind.APACHE: frozenset(),
 }
-"""The capabilities of each implementation. A cluster's Mesos and its Marathon each contribute their capabilities.
+"""The capabilities of each implementation. A cluster has the capabilities of its Mesos plus those of its Marathon.
 
 `Cluster.can` answers only for Mesos, because the inventory's `distribution` decides which Mesos runs. Only the hosts
-know which Marathon they run; `detect_marathon_kind` finds that out. A test checks that the README's table of features
-agrees with this mapping.
+know which Marathon they run, so the function `detect_marathon_kind` asks their facts. A test checks that the README's
+table of features agrees with this mapping.
 """
 
 

@@ -1,7 +1,8 @@
 """The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from.
 
-Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description. The
-default `EMPTY_MAPPING` is an empty mapping. The "bundled runtime" is mesosctl's own implementation of Mesos.
+Each field is a key of that section. `setting(...)` gives the key's default, the kind of its value, and its description.
+`common=True` makes `mesosctl init` show the key in a new inventory. The "bundled runtime" is mesosctl's own
+implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -58,9 +59,7 @@ class DockerSettings:
         "Logins with which agents pull images, by registry; Docker Hub is docker.io. Needs the bundled runtime.",
         example="{registry.example.com: {username: deploy, password: env:REGISTRY_PASSWORD}}",
     )
-    """Each key is a registry as it appears in image names, such as `registry.example.com` or
-    `registry.example.com:5000`.
-    """
+    """Each key is a registry as it appears in image names, such as `registry.example.com:5000`."""
     mirrors: tuple[str, ...] = setting(
         (),
         ListOf(form.MIRROR, example="https://mirror.example.com"),

@@ -35,7 +35,10 @@ class Role(StrEnum):
     MONITORING = "monitoring"
     INGRESS = "ingress"
     NAMES = "names"
-    """The service for the apps' DNS names. It is never listed for a host: every agent has it if the feature is on."""
+    """The service for the apps' DNS names.
+
+    An inventory never lists this role for a host. Every agent has the role if the feature is turned on.
+    """
 
 
 LISTED_ROLES = tuple(role for role in Role if role is not Role.NAMES)
@@ -51,16 +54,14 @@ ROLE = Choice(
 
 @frozen(kw_only=True)
 class Host:
-    """A machine of the cluster, with its keys in the inventory's `hosts`.
+    """A machine of the cluster, with the settings that the inventory gives it.
 
-    A host has three identifiers:
+    A host has three identifiers. `name` is what the operator calls the host, such as `node1`. `entry` is the address or
+    SSH alias under which the inventory lists the host, such as `db1.example.com`. `address` is what the other hosts
+    connect to, such as `10.0.0.11`.
 
-        name      what the operator calls the host, such as `node1`
-        entry     the address or SSH alias under which the inventory lists it, such as `db1.example.com`
-        address   what the other hosts connect to, such as `10.0.0.11`
-
-    The fields from `zone` to `disks` can also be set in the inventory's `host_settings`. They hold only what is
-    specific to this host, and are None or empty otherwise. `Cluster.agent` combines them with the settings for all
+    The fields from `zone` to `disks` can also be set in the inventory's `host_settings`. These fields hold only what is
+    specific to this host, and are otherwise None or empty. `Cluster.agent` combines them with the settings for all
     agents.
     """
 
@@ -96,7 +97,7 @@ class Host:
         "ZooKeeper's persistent id (myid) of the host; never change or reuse one.",
         example="1",
     )
-    """Loading an inventory sets it for every host with the role zookeeper. It is None for the other hosts."""
+    """Loading an inventory sets this field for every host with the role zookeeper. It is None for the other hosts."""
     zone: str | None = setting(None, form.WORD, "Its zone, which the constraint `@zone` refers to.", example="fra-1")
     region: str | None = setting(
         None, form.WORD, "Its region, which the constraint `@region` refers to.", example="fra"
@@ -125,13 +126,13 @@ class Host:
     )
     disks: tuple[Disk, ...] | None = setting(None, DISKS, "In place of `mesos.agent.disks`.", example=DISKS_EXAMPLE)
 
-    # The remaining fields are not keys of the inventory. They are filled in while it is loaded, or by a running
-    # command.
+    # The remaining fields are not keys of the inventory. They are filled in while the inventory is loaded, or by a
+    # running command.
     name: str
     place: ClusterAddress | None = None
-    """The host's `entry` together with the IP address that was found for it, and how that address was found.
+    """The host's `entry`, the IP address that was found for that entry, and how the address was found.
 
-    It is None if the other hosts simply use the entry. `address` is then the entry itself.
+    The value is None if the other hosts simply connect to the entry. `address` then equals the entry.
     """
     has_pinned_keys: bool = False
     """Whether `host_keys` come from the inventory."""
@@ -142,15 +143,13 @@ class Host:
     key: Secret | None = None
     """The private key of `certificate`."""
     with_names: bool = False
-    """Whether the cluster gives DNS names to its tasks. If so, and if this host is an agent, it has the role
-    `NAMES`.
-    """
+    """Whether the cluster gives DNS names to its tasks. If so, every agent has the role `NAMES`."""
     left_out: frozenset[Role] = frozenset()
     """The roles that the host would have by default, but that its operating system does not support."""
     learned_ssh_port: int | None = None
-    """The port of the host's sshd, if that is not `ssh.port`.
+    """The port of the host's sshd, if it differs from `ssh.port`.
 
-    The two differ if ~/.ssh/config sets another port, or if `ssh.port` is forwarded.
+    The ports differ if ~/.ssh/config sets another port, or if a gateway forwards `ssh.port` to the host.
     """
 
     @property
@@ -175,12 +174,12 @@ class Host:
 
     @property
     def names_in_cluster(self) -> tuple[str, ...]:
-        """The `aliases` that the other hosts may use. They include `entry` only if the other hosts can resolve it."""
+        """The `aliases` that the other hosts may use. `entry` is included only if the other hosts can resolve it."""
         is_resolved = self.place is not None and self.place.kind is AddressKind.RESOLVED
         return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
 
     def has(self, role: Role) -> bool:
-        """Whether the host has a role, including one that it gets without being listed for it."""
+        """Whether the host has a role. Unlike `roles`, this also covers the implicit role `NAMES`."""
         if role is Role.NAMES:
             return self.with_names and Role.AGENT in self.roles and role not in self.left_out
         return role in self.roles
@@ -195,7 +194,7 @@ class Host:
 
     @property
     def is_server(self) -> bool:
-        """Whether it runs ZooKeeper, a master or Marathon, and so has secrets that are valid in the whole cluster."""
+        """Whether the host runs ZooKeeper, a master or Marathon. Such a host has secrets for the whole cluster."""
         return bool(self.roles & {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})
 
 

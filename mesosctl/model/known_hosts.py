@@ -26,7 +26,7 @@ class HostKeyEntry:
 
 
 class KnownHosts:
-    """The host keys of one known_hosts file. A missing file has none, and an unreadable one raises OSError."""
+    """The host keys of one known_hosts file. A missing file has no keys, and an unreadable file raises OSError."""
 
     def __init__(self, path: Path) -> None:
         self.path = path

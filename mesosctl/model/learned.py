@@ -1,11 +1,13 @@
-"""Stores and applies what only a cluster's hosts can tell: addresses, SSH ports, ZooKeeper ids and unsupported roles.
+"""Stores and applies the values that mesosctl learns from a cluster's hosts, rather than from the inventory.
 
-A command that contacts the hosts collects these values in a `Learned`, and this machine keeps a copy in the cluster's
-state folder. That copy is applied whenever the inventory is loaded. So commands that do not examine the hosts, such as
-`status` and `render`, have the values too.
+These values are addresses, SSH ports, ZooKeeper ids, and the roles that a host cannot run. A command that contacts the
+hosts collects the values in a `Learned`, and stores a copy in this machine's state folder for the cluster. That copy is
+applied whenever the inventory is loaded. So commands that do not examine the hosts, such as `status` and `render`, have
+the values too.
 
-A host's *entry* is the address or alias by which the inventory lists it. A *place* pairs an entry with the IP address
-at which the other hosts reach that host. `cluster.origins` records the values that do not come from the inventory.
+A host's *entry* is the address or alias by which the inventory lists the host. A *place* pairs an entry with the IP
+address at which the other hosts reach that host. `cluster.origins` records the values that do not come from the
+inventory.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from mesosctl.model.state import ClusterState
 
 
 def apply_learned(cluster: AnyCluster, learned: Learned) -> AnyCluster:
-    """Return the cluster with these learned values, which replace any that were applied before.
+    """Return the cluster with these learned values, which replace any values that were applied before.
 
     Each host gets its address, SSH port and ZooKeeper id, and loses the optional roles that it cannot run. A new
     ZooKeeper server gets an unused id.
@@ -31,8 +33,8 @@ def apply_learned(cluster: AnyCluster, learned: Learned) -> AnyCluster:
         return cluster
 
     cluster = replace(cluster, hosts=apply_addresses(cluster.hosts, learned.places))
-    # An inventory that lists its hosts by role cannot state ZooKeeper ids, so they are learned. Any other inventory has
-    # the ids itself.
+    # An inventory that lists its hosts by role cannot state ZooKeeper ids, so the learned ids are used. Any other
+    # inventory states the ids itself.
     ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_role_lists else {}
     # `item.address` is the entry of the host that cannot run the role.
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
@@ -60,14 +62,17 @@ def apply_learned(cluster: AnyCluster, learned: Learned) -> AnyCluster:
 
 
 def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> tuple[Host, ...]:
-    """Return the hosts with these learned addresses instead of earlier ones. An address from the inventory is kept."""
+    """Return the hosts with these learned addresses, which replace the addresses that were learned before.
+
+    An address that the inventory gives explicitly (`AddressKind.GIVEN`) is kept.
+    """
     by_entry = {place.entry: place for place in places}
 
     def apply_address(host: Host) -> Host:
         place = by_entry.get(host.entry)
         if host.place and host.place.kind is AddressKind.GIVEN:
-            # The inventory's `host_settings` gives the address, so keep it. Only the hosts know whether the agent
-            # listens on all addresses, so take that one field from the learned place.
+            # The inventory's `host_settings` gives the address, so keep that address. But the inventory does not say
+            # whether the agent listens on all addresses, so take `agent_listens_on_all` from the learned place.
             place = replace(host.place, agent_listens_on_all=bool(place and place.agent_listens_on_all))
         elif place and place.kind is AddressKind.GIVEN:
             # The inventory used to give this address, but no longer does.
@@ -85,8 +90,8 @@ def list_optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
 
     A host never loses its only role.
     """
-    # The role for DNS names is optional only if a default has enabled it, and not the inventory itself.
-    # `origins.edition` has the keys that were set by a default.
+    # The role for DNS names is optional only if a default has turned the feature on. If the operator has turned it on
+    # in the inventory, the role is required. `origins.edition` has the keys that were set by a default.
     if host.with_names and host.has(Role.AGENT) and describe_role_setting(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)
@@ -117,9 +122,9 @@ def _set_roles_and_id(host: Host, left_out: frozenset[Role], zookeeper_id: int |
 
 
 def _assign_ids_by_address(cluster: DeclaredCluster, known: ZooKeeperIds) -> Mapping[str, int]:
-    """Return the id of each ZooKeeper server, by its address. A new server gets an id above all others.
+    """Return the id of each ZooKeeper server, by its address. A new server gets an id above all other ids.
 
-    Unused lower ids are not handed out, because ZooKeeper 3.4 lets a server join only with the highest id.
+    Unused lower ids are not handed out, because ZooKeeper 3.4 lets a new server join only if it has the highest id.
     """
     recorded = {address: number for number, address in known.servers}
     highest = max((0, *recorded.values(), *known.retired))

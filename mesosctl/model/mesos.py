@@ -1,8 +1,8 @@
 """The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents.
 
-Each field that is declared with `setting(...)` or `inventory_key(...)` is a key, with its default, the kind of its
-value, and its description. The default `EMPTY_MAPPING` is an empty mapping. The "bundled" runtime is mesosctl's own
-implementation of Mesos.
+Each field that is declared with `setting(...)` or `inventory_key(...)` is a key of the inventory. The declaration gives
+the key's default, the kind of its value, and its description. `common=True` makes `mesosctl init` show the key in a new
+inventory. The "bundled" runtime is mesosctl's own implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -53,7 +53,9 @@ class MesosAgent:
         "Directory of sandboxes and checkpoints; must survive a reboot.",
         common=True,
     )
-    """The default is not the traditional /var/run/mesos. A reboot empties that, and the agent would lose its state."""
+    """The default is not the traditional /var/run/mesos, because a reboot empties /var/run and erases the agent's
+    state.
+    """
     containerizers: tuple[str, ...] = setting(
         ("docker", "mesos"), CONTAINERIZERS, "Containerizers, in order of preference."
     )
@@ -168,9 +170,10 @@ class Mesos:
 
 @frozen(kw_only=True)
 class SharedLogin:
-    """How far a cluster is in giving each agent its own credential.
+    """The progress of the switch from one credential for all agents to a credential for each agent.
 
-    In earlier releases of mesosctl, all agents shared one credential. This class is not a section of the inventory.
+    Clusters that older versions of mesosctl have set up use one shared credential. This class is not a section of the
+    inventory.
     """
 
     accepted: bool | None = None

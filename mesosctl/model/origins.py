@@ -1,8 +1,8 @@
-"""Records which parts of a cluster its inventory does not state, and where they come from instead.
+"""Records where a cluster's values come from, if its inventory does not state them.
 
 Some values come from an *edition*. An edition is a numbered set of defaults, which the inventory selects with a line
-such as `defaults: 2`. Other values, such as addresses and ZooKeeper ids, are learned from the hosts. `Cluster.origins`
-holds an `Origins`.
+such as `defaults: 2`. Other values, such as addresses and ZooKeeper ids, are learned from the hosts. The class
+`Origins` describes both, and is stored in `Cluster.origins`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ class LeftOut:
     key: str
     reason: str
     hosts: tuple[str, ...] = ()
-    """The hosts on which it is left out. It is empty if the default is left out in the whole cluster."""
+    """The hosts on which the default is left out. The tuple is empty if the default is left out in the whole
+    cluster.
+    """
 
 
 @frozen(kw_only=True)
@@ -45,9 +47,9 @@ class Unsupported(NamedTuple):
 
 @frozen(kw_only=True)
 class Learned:
-    """The values that only the hosts can tell.
+    """The values that mesosctl has learned from the hosts.
 
-    A command that examines the hosts finds these values out, and stores them. Other commands use the stored values.
+    A command that examines the hosts determines these values, and stores them. Other commands use the stored values.
     """
 
     zookeeper: ZooKeeperIds = ZooKeeperIds()
@@ -55,7 +57,8 @@ class Learned:
     places: tuple[ClusterAddress, ...] = ()
     """The IP addresses at which the hosts reach each other.
 
-    Only hosts that the inventory lists by something else, such as an SSH alias or a public address, have an item here.
+    A host has an item here only if the inventory does not list it by that IP address, but for example by an SSH alias
+    or a public address.
     """
     ssh_ports: tuple[tuple[str, int], ...] = ()
     """The name and the real SSH port of each host whose sshd does not listen on its `ssh.port`."""
@@ -63,17 +66,17 @@ class Learned:
 
 @frozen(kw_only=True)
 class Origins:
-    """What a cluster's inventory does not state, and what has been filled in for it."""
+    """The values that a cluster's inventory leaves open, and where mesosctl has taken them from."""
 
     has_role_lists: bool = False
     """Whether the inventory lists its hosts by role (`masters`, `agents` …), instead of under the key `hosts`.
 
-    Such an inventory has no ZooKeeper ids. The hosts store them instead.
+    Such an inventory has no ZooKeeper ids. The ids are stored on the hosts instead.
     """
     is_unnamed: bool = False
-    """Whether the inventory has no name yet.
+    """Whether the inventory gives the cluster no name yet.
 
-    The first command that changes the cluster then writes `Cluster.name` into the inventory.
+    The first command that changes the cluster then writes the generated `Cluster.name` into the inventory.
     """
     omits_selinux: bool = False
     """Whether the inventory sets no SELinux mode. If so, SELinux stays disabled on the hosts where it is disabled."""

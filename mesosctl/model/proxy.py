@@ -1,7 +1,8 @@
 """The inventory's section `proxy`: the HTTP proxy through which the hosts reach the internet.
 
-Each field made with `setting(default, kind, description)` is a key of the inventory. This module only declares the
-keys. `tasks/proxy/` configures each tool on the hosts from them.
+Each field made with `setting(default, kind, description)` is a key of the inventory. `common=True` makes `mesosctl
+init` show the key in a new inventory. This module only declares the keys. The package `tasks/proxy/` uses their values
+to configure each tool on the hosts.
 """
 
 from __future__ import annotations
@@ -136,4 +137,7 @@ PROXY = Abbreviated(
     note="one address for http and https",
     finish=proxy_syntax.finish_proxy,
 )
-"""How `proxy` is read: either as a full section, or as a single URL that is used for both http and https."""
+"""How `proxy` is read: either as a full section, or as a single URL that is used for both http and https.
+
+`expand` converts the short form to a full section. `finish` then post-processes the section, in either form.
+"""

@@ -1,16 +1,18 @@
-"""The cluster record: what the servers remember about their cluster, and how its copies are merged.
+"""The cluster record: what the servers remember about their cluster, and how the record's copies are merged.
 
-The record lists the cluster's hosts (its *members*), their roles, and which certificates and SSH keys are revoked.
-Every ZooKeeper server and master keeps a copy. Each machine on which an operator runs mesosctl also caches a copy, in
-its state folder for the cluster. Copies can differ, because a cache gets old, and a server may miss an update.
+The record lists the cluster's hosts (its *members*), their roles, and which certificates and SSH keys are revoked. A
+*server* is a member that runs ZooKeeper, a master or Marathon, and the servers keep copies of the record. Each machine
+on which an operator runs mesosctl also caches a copy, in its state folder for the cluster. Copies can differ, because a
+cache gets old, and a server may miss an update.
 
-Most parts of the record, such as the revocations, only ever grow. They are merged by taking the union of all copies.
+Most parts of the record, such as the revocations, only ever grow. These parts are merged by taking the union of all
+copies.
 
 Members, however, come and go. So each copy also has the history of the membership, `changes`, and copies are compared
-like branches in git. A copy is a *head* unless another copy has all of its changes. If each of two copies has a change
-that the other lacks, they have *diverged*, and only the operator can say which copy is right.
+like branches in git. A copy is a *head* unless another copy has all of its changes. Two copies have *diverged* if each
+has a change that the other lacks. Only the operator can then say which copy is right.
 
-A host's *route* is its address together with the way that SSH takes to it, such as "10.0.0.1 via bastion".
+A host's *route* is its address together with the way that SSH takes to the host, such as "10.0.0.1 via bastion".
 """
 
 from __future__ import annotations
@@ -38,7 +40,11 @@ _DEFAULT_USER = "root"
 
 @frozen(kw_only=True)
 class Member:
-    """A host of the cluster. It is identified by `address`, which is the text by which the inventory lists it."""
+    """A host of the cluster.
+
+    A member is identified by `address`. That field has whatever the inventory lists the host by, which may be an IP
+    address, a DNS name or an SSH alias.
+    """
 
     name: str
     address: str
@@ -47,7 +53,7 @@ class Member:
     settings: Mapping[str, Any] = field(default_factory=dict, hash=False)
     """The host's settings from the inventory.
 
-    They let mesosctl reach and remove the host even after it has been deleted from the inventory.
+    With these settings, mesosctl can reach and remove the host even after the host has been deleted from the inventory.
     """
 
     @property
@@ -79,9 +85,10 @@ class Author:
 
     user: str
     machine: str = ""
-    """A random token that identifies the state folder in which the author's mesosctl caches the record.
+    """A random token that identifies the author's cache of the record.
 
-    The user's and the machine's names would not be enough. CI jobs share both names, but each job has its own cache.
+    The user's name and the machine's name would not identify the cache. CI jobs share both names, but each job has its
+    own cache.
     """
     time: str = ""
 
@@ -125,7 +132,7 @@ class Record:
     edition: int = 1
     """The number of the set of default settings that applies if the inventory has no key `defaults`.
 
-    A cluster that uses no such set at all also has 1 here.
+    The value is also 1 for a cluster that uses none of these sets.
     """
     issued: tuple[IssuedCertificate, ...] = ()
     """The certificates that were issued to hosts, and have not been revoked."""
@@ -136,11 +143,10 @@ class Record:
     other_addresses: tuple[str, ...] = ()
     """Addresses that appear in the servers' configuration files, but are not the `address` of a member.
 
-    They are the IP addresses of members that the inventory lists by a name, and the addresses of hosts that were listed
-    but never reached.
-
-    This list keeps them from being mistaken for unrecorded members. An earlier release of mesosctl adds hosts without
-    updating the record, so any unknown address in the configuration files is taken to be such a host.
+    Older versions of mesosctl add hosts to a cluster without updating the record. So mesosctl normally takes an unknown
+    address in the configuration files for such an unrecorded member. The addresses in this field are exempt from that
+    rule. They are of two kinds: the IP addresses of members that the inventory lists by a name, and the addresses of
+    hosts that were listed but never reached.
     """
 
     @property
@@ -192,9 +198,10 @@ def sort_by_address(members: Iterable[Member]) -> tuple[Member, ...]:
 
 
 def _sort_newest_first(copies: Collection[Record]) -> list[Record]:
-    """Return the distinct copies, newest first. More changes count as newer, and then a higher revision does.
+    """Return the distinct copies, newest first.
 
-    Ties are broken by the JSON text, so that every operator's machine chooses the same copy.
+    The copy with more changes counts as newer. Among copies with equally many changes, the higher revision counts as
+    newer. Remaining ties are broken by the JSON text, so that every operator's machine chooses the same copy.
     """
     return sorted(set(copies), key=lambda copy: (len(copy.changes), copy.revision, format_record(copy)), reverse=True)
 
@@ -248,11 +255,11 @@ def read_known_routes(state: ClusterState) -> set[str]:
 
 
 def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
-    """Return the state folder that most likely belongs to a cluster, since several clusters may have the same name.
+    """Return the state folder that most likely belongs to a cluster. Several clusters may have the same name.
 
-    `routes` are the routes to the inventory's hosts, and the folder that knows most of them wins. In a tie, prefer a
-    folder that `mesosctl state import` has filled for this inventory, and then a folder that this inventory has used
-    before.
+    `routes` are the routes to the inventory's hosts. The folder that knows most of these routes wins. In a tie, the
+    first choice is a folder that `mesosctl state import` has filled for this inventory. The second choice is a folder
+    that this inventory has used before.
     """
 
     def score_folder(state: ClusterState) -> tuple[int, bool, bool]:

@@ -35,7 +35,7 @@ class Status(StrEnum):
 class Action(StrEnum):
     """What is done to a resource, in a form that code can test.
 
-    Code must not parse `Result.message` instead, because that text is only meant for people.
+    `Result.message` describes the same thing, but that text is only meant for people, and code must not parse it.
     """
 
     START = "start"
@@ -68,8 +68,9 @@ class Verb(StrEnum):
 
 @frozen()
 class HostEffect:
-    """One part of a change to a resource, such as "restart zookeeper". Plans and logs join these parts into
-    sentences.
+    """One part of a change to a resource, such as "restart zookeeper".
+
+    Plans and logs join these parts into sentences.
     """
 
     verb: Verb
@@ -93,7 +94,7 @@ class Result:
     diff: str = ""
     """Unified diff with masked secrets, if requested."""
     cause: str = ""
-    """The id of the cause of a failure, if the script that ran on the host reported one."""
+    """The id of a failure's cause, or "" if the script that ran on the host has not reported a cause."""
     actions: frozenset[Action] = frozenset()
     subject: str = ""
     """The service's name if the resource is a service, or the link's target if it is a link."""
@@ -106,9 +107,12 @@ class HostFailure:
     """The failure that made a host drop out of the run: an id for its cause, a message, and how to fix it."""
 
     cause: str
-    """Stable id: unreachable, refused, timeout, host-key-unknown, host-key-changed, authentication, sudo-password,
-    sudo-refused, no-space, package-lock, package-removal, file-rejected, locked, interrupted, resource,
-    connection-lost …"""
+    """A stable id for the cause.
+
+    Examples are unreachable, refused, timeout, host-key-unknown, host-key-changed, authentication, sudo-password,
+    sudo-refused, no-space, package-lock, package-removal, file-rejected, locked, interrupted, resource and
+    connection-lost.
+    """
     message: str
     fix: str = ""
 
@@ -175,8 +179,9 @@ class Report:
 
 
 def new_run_id() -> str:
-    """Return a new id for a run. Ids sort by time, and have a random suffix so that two machines never use the same
-    id.
+    """Return a new id for a run.
+
+    Ids sort by time. They have a random suffix, so that two machines never use the same id.
     """
     return f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 

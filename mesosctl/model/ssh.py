@@ -1,10 +1,10 @@
 """How mesosctl logs in to the hosts: the inventory's section `ssh`, and the cluster's own SSH keys.
 
-Each field made with `setting(default, kind, description)` is a key of the inventory. The "control machine" is the
-machine that runs mesosctl.
+Each field made with `setting(default, kind, description)` is a key of the inventory. `common=True` makes `mesosctl
+init` show the key in a new inventory. The "control machine" is the machine that runs mesosctl.
 
 A cluster has two kinds of SSH keys of its own. The control machine logs in to the hosts with an *operator key*. The
-masters log in to all hosts with the *node key*, because scripts such as mesos-start-cluster.sh need that.
+masters have the *node key*, so that scripts such as mesos-start-cluster.sh can log in from a master to all hosts.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ SCRIPTS_SSH_CONFIG = ".ssh/config_mesosctl"
 
 @frozen(kw_only=True)
 class Ssh:
-    """The section `ssh`. Each host has its own instance, in which its overrides are already applied."""
+    """The section `ssh`. Each host has its own instance, with that host's overrides already applied."""
 
     user: str = setting("root", form.LOGIN, "Login name.", common=True)
     port: int = setting(
