@@ -47,14 +47,17 @@ class Instances:
         self._id_by_spare: dict[str, str] = {}
         """Instance ids, by the id of their spare reservation."""
         self.needing_site: dict[str, Instance] = {}
-        """The moving or held instances that need new volumes, although they launch no task. The keys are instance
-        ids.
+        """The instances that need new volumes although they launch no task, by instance id.
+
+        Such an instance is moving to another agent, or has a hold and no volumes yet.
         """
         self.stranded: dict[str, Instance] = {}
         """The unreachable instances that have a reservation, by reservation id."""
         self.fallbacks: dict[str, Instance] = {}
-        """Unreachable instances that have been replaced, but are remembered until their replacements are ready, by
-        id.
+        """The unreachable instances that have been replaced, by instance id.
+
+        Their tasks may still be serving clients, so Marathon remembers these instances until the replacements are
+        ready.
         """
 
         self._waiting: dict[str, dict[str, None]] = {}
@@ -63,11 +66,12 @@ class Instances:
         """The ids of the instances without a task, by the id that their next task will have."""
 
         self._placement_cache: dict[str, tuple[str, Placement]] = {}
-        """The last result of `placement` for each app id, with the `config_version` of the definition that it is
-        for.
+        """The last result of `placement` for each app id.
+
+        The result is valid for only one configuration of the app, so it is paired with that configuration's version.
         """
         self._changed_at: dict[str, float] = {}
-        """When one of an app's instances was last changed or removed, on the monotonic clock, by app id."""
+        """For each app id, the monotonic time of the latest change or removal of any of the app's instances."""
 
     def load(self, instances: Iterable[Instance]) -> None:
         """Add instances from the store."""
@@ -102,7 +106,8 @@ class Instances:
     def tasks(self, least_age: float = 0.0) -> list[tuple[str, str | None]]:
         """Return the task id and the agent id of each task that has not ended.
 
-        A task that the master has not confirmed yet is omitted if it is younger than `least_age` seconds.
+        A task that the master has not confirmed yet is omitted if it is younger than `least_age` seconds. Its launch
+        may still be on the way to the master.
         """
         pairs: list[tuple[str, str | None]] = []
         for instance in self._all.values():
@@ -135,9 +140,9 @@ class Instances:
     def next_waiting(self, app_id: str, reserved: Iterable[str] = ()) -> Instance | None:
         """Return the app's instance that should be launched next, or None if no instance is waiting.
 
-        Normally that is the first instance in the queue. For an app with volumes, `reserved` has the ids of the
-        reservations in the current offer. The first choice is then an instance that owns such a reservation. The second
-        choice is an instance that has no reservation yet.
+        Normally the result is the first instance in the queue. For an app with volumes, `reserved` has the ids of the
+        reservations in the master's current resource offer. An instance that owns one of those reservations is
+        preferred. Next comes an instance that has no reservation yet.
         """
         first = next((self._all[id] for id in self._waiting.get(app_id, ())), None)
         if first is None or not first.app.resident:
@@ -156,7 +161,7 @@ class Instances:
         return len(self._id_by_next_task)
 
     def placement(self, app: RunSpec) -> Placement:
-        """Return how many of the app's instances are on each agent, for checking the constraints of this definition.
+        """Return how many of the app's instances are on each agent, for checking the placement constraints of `app`.
 
         The result is cached, so the caller must not change it.
         """
@@ -244,7 +249,8 @@ class Instances:
     def _launched_at(self, task: InstanceTask) -> float:
         """Return the task's launch time on the monotonic clock.
 
-        For a task that was loaded from the store, the launch time is derived from the system's time.
+        A task that is new to the table, for example after loading from the store, has only a wall-clock time
+        (`staged_at`). That time is converted.
         """
         launched_at = self._launched.get(task.id)
         if launched_at is not None:

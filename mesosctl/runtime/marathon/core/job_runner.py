@@ -1,14 +1,15 @@
 """Runs Marathon's jobs: commands that run to completion, on request or on a schedule.
 
 Each execution of a job is a *run*, and each attempt of a run is one Mesos task. `JobRunner` starts runs, launches their
-tasks, and follows the tasks until they end. The tasks get the part of an offer that the apps have not used.
+tasks, and follows the tasks until they end. Apps are served first from each resource offer, and jobs get the rest.
 `timetable.py` decides which scheduled times are due. `job_runs.py` decides what a status update means for a run.
 
-A run is stored together with its scheduled time, and a task is stored before it is launched. So a new leader starts
-nothing twice: it asks the master about the tasks that it finds in the store.
+A run is stored together with its scheduled time, and a task is stored before it is launched. So a newly elected
+Marathon leader starts nothing twice: it asks the master about the tasks that it finds in the store.
 
 A job's `planned_until` is the time up to which its schedule has been dealt with. After a restore from a backup, that
-time is out of date. To detect a restore, the runner stores the mark `JobsCurrent`, which a restore deletes.
+time is out of date, and runs could be repeated. So the runner keeps a marker, `JobsCurrent`, in the store. A restore
+deletes the marker, which tells the next leader to skip the past scheduled times.
 """
 
 from __future__ import annotations
@@ -55,9 +56,9 @@ from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_
 MAX_ACTIVE_RUNS = 100
 """The limit on the runs that one job can have at the same time."""
 ONE_OFF_SECONDS = 600.0
-"""A one-off job is removed this long after its run, unless its client has removed it first.
+"""A one-off job is removed this long after its run, unless its client has removed the job first.
 
-A client creates a one-off job in order to run it a single time.
+A one-off job is a job that a client creates in order to run it a single time.
 """
 _TICK_SECONDS = 1.0
 """How often the schedules are checked. One long timer until the next run would miss changes of the system's time."""
@@ -89,10 +90,13 @@ class _RunWatch:
     contacted: float
     """When the master was last asked to launch, report or kill its task."""
     awaits_exit_code: bool = False
-    """Whether the master has reported a failure without an exit code, so that the agent's own update is awaited."""
+    """Whether the runner is waiting for the agent's own status update, because the master has reported a failure
+    without an exit code.
+    """
     observable_since: float | None = None
-    """Since when updates of the task have been able to arrive. None until the current master has sent a status for
-    it.
+    """Since when the task's status updates have been able to reach this Marathon.
+
+    The time is set at the launch. A new connection to a master resets it to None, until the task's next status arrives.
     """
 
 
@@ -114,14 +118,16 @@ class _JobEntry:
     watches: dict[str, _RunWatch] = field(default_factory=dict)
     """What this leader knows about each active run, by run id."""
     declined: dict[str, DeclinedOffer] = field(default_factory=dict)
-    """The last declined offer of each agent, while a run waits."""
+    """The last offer that each agent made and the job could not use, by agent id. It serves to explain why a run
+    waits.
+    """
 
 
 class JobRunner:
     """Keeps all jobs and their runs, and launches their tasks.
 
     `want_offers` is called when a run begins to wait for an offer. If working on one job raises an exception, that job
-    is "set aside" for a while (see `set_aside.py`), and the other jobs are not affected.
+    is "set aside": it is paused for a while (see `set_aside.py`), and the other jobs are not affected.
     """
 
     def __init__(
@@ -165,7 +171,7 @@ class JobRunner:
         if self._entries:
             self._effects.persist((JobsCurrent(),), self._keep_ticking)
 
-    # The API.
+    # Requests from the REST API.
 
     @property
     def jobs(self) -> Mapping[str, JobSpec]:
@@ -260,7 +266,8 @@ class JobRunner:
         self._effects.persist(changes, kill)
 
     def run(self, id: str, suffix: str = "") -> Run:
-        """Start a run now, regardless of the schedule's concurrency policy, and return the run.
+        """Start a run now, and return it. The schedule's concurrency policy, which may forbid parallel runs, is
+        ignored.
 
         `suffix` becomes the end of the run's id. If a run with that suffix exists, the client is repeating its request,
         and gets the existing run.
@@ -289,7 +296,7 @@ class JobRunner:
             self._save_run(entry, run, lambda: self._kill(entry, run))
             self._give_up_if_unreachable(entry, run)
 
-    # The master.
+    # Offers and status updates from the Mesos master.
 
     @property
     def wants_offers(self) -> bool:
@@ -323,7 +330,7 @@ class JobRunner:
         return self._waiting.owners()
 
     def launch(self, id: str, remaining: RemainingOffer) -> JobLaunch | None:
-        """Return the launch of one of the job's waiting runs, or None if the job does not fit into `remaining`.
+        """Return the launch of one of the job's waiting runs, or None if no run can be launched on `remaining`.
 
         `remaining` is the unused rest of an offer. The caller must not send the launch to the master until the pending
         changes are stored.
@@ -380,7 +387,7 @@ class JobRunner:
         job_id, run_id = ids
         entry = self._entries.get(job_id)
         run = next((run for run in entry.state.active if run.id == run_id), None) if entry else None
-        # The task is unwanted if its job was removed, its run is over, or the run has moved on from this task.
+        # The task is unwanted if its job was removed, if its run is over, or if it is an earlier attempt of the run.
         if entry is None or run is None or run.task is None or run.task.id != task_id:
             needs_no_kill = status.state in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING)
             if not condition_of(status).terminal and not needs_no_kill:
@@ -393,6 +400,7 @@ class JobRunner:
         watch = entry.watches[run.id]
         if watch.observable_since is None:
             watch.observable_since = self._clock.monotonic()
+        # A status without a uuid is the master's answer to a question from Marathon, which Mesos calls reconciliation.
         is_reconciliation = status.uuid is None
         if status.state is TaskState.TASK_FAILED and is_reconciliation and not watch.awaits_exit_code:
             # The master's answer to a reconciliation lacks the exit code. Wait for the agent to resend its own update.
@@ -498,6 +506,7 @@ class JobRunner:
     def _assign_task(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
         """Record a new task of the run on the matched agent, and return the `TaskInfo` to launch."""
         task = RunTask(job_runs.make_task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
+        # The variables have the same names as in Metronome, Mesosphere's job scheduler.
         variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
         info = make_task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
 
@@ -507,7 +516,8 @@ class JobRunner:
         latest_tasks = (*run.tasks, task)[-job_runs.KEPT_TASKS :]
         self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=latest_tasks))
 
-        # Service discovery must not find the task under the name of an app.
+        # DNS names are derived from a task's name and its `discovery` field. Change both, so that a job's task is not
+        # mistaken for an instance of an app with the same name.
         return replace(info, name=f"{run.id}.{info.name}", discovery=None)
 
     def _check_run(self, entry: _JobEntry, run: Run) -> None:
@@ -538,8 +548,8 @@ class JobRunner:
         key = _run_key(entry, run)
         is_due = key not in self._waiting and self._get_run_age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
-            # Ask for offers only for the job's first waiting run. All runs of a job need the same resources, so new
-            # offers would be of no more use to a later run.
+            # Ask for offers only for the job's first waiting run. All runs of a job need the same resources, so an
+            # offer that did not fit the first run would not fit a later run either.
             is_first = not self._waiting.work_of(entry.job.id)
             self._waiting.put(entry.job.id, key, run.id)
             if is_first:

@@ -46,8 +46,9 @@ def parse_task_id(task_id: str) -> tuple[str, str] | None:
 def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, age: float, now: float) -> Run:
     """Return the run as it is after a status update of its current task.
 
-    `age` is the number of seconds since the run was created. If the run is over, the result has `finished_at`. If the
-    run needs another task, the result's `launch_after` is the age at which that task may be launched.
+    `restart` is the job's policy for retries, and `age` is the number of seconds since the run was created. If the run
+    is over, the result has `finished_at`. If the run needs another task, that task may be launched once the run is
+    `launch_after` seconds old.
     """
     condition = condition_of(status)
     # Ignore a late update that would take a started task back to an earlier state.
@@ -78,7 +79,8 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         explanation = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"
         return replace(run, message=explanation, exit_code=None, finished_at=now)
 
-    # The task has failed. Retry it with an exponential backoff if the job's restart policy allows that.
+    # The task has failed. Retry it with an exponential backoff if the job's restart policy allows that. ERROR means
+    # that the master has found the task invalid, so a retry would be useless.
     run = replace(run, message=message, exit_code=_parse_exit_code(message))
     doublings = min(run.attempts - 1, 16)  # capped only so that the power cannot overflow
     retry_at_age = age + min(_FIRST_BACKOFF * 2**doublings, _LONGEST_BACKOFF)
@@ -91,8 +93,8 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
 def with_run(state: JobState, run: Run) -> JobState:
     """Return the job's state with `run` in place of the active run that has the same id.
 
-    If `run` has finished, it moves to the history and is counted as a success or a failure. The oldest runs beyond
-    `KEPT_RUNS` are dropped.
+    If `run` has finished, it moves to the history and is counted as a success or a failure. The history keeps only the
+    latest `KEPT_RUNS` runs with that outcome.
     """
     if run.finished_at is None:
         return replace(state, active=tuple(run if active.id == run.id else active for active in state.active))
@@ -115,7 +117,10 @@ def is_unreachable(task: RunTask) -> bool:
 
 
 def _is_outcome_unknown(status: TaskStatus, condition: Condition) -> bool:
-    """Return whether a task that is reported as gone may in fact have succeeded, or may still be running."""
+    """Return whether a task that is reported as gone may in fact have succeeded, or may still be running.
+
+    Only the task's agent knows how the task ended. A report from any other source leaves the outcome open.
+    """
     if status.state in (TaskState.TASK_UNKNOWN, TaskState.TASK_GONE_BY_OPERATOR):
         return True
     return condition in (Condition.GONE, Condition.DROPPED) and status.source is not TaskStatus.Source.SOURCE_AGENT

@@ -65,7 +65,8 @@ class MissedRuns(msgspec.Struct, frozen=True):
 class JobState(msgspec.Struct, frozen=True, omit_defaults=True):
     """Everything that changes as a job runs: its active runs, its history, and its position in the schedule.
 
-    It is stored as a single value, so that using up a planned time and creating its run are one atomic write.
+    The state is stored as a single value. So one atomic write both creates a run and marks its planned time as dealt
+    with.
     """
 
     planned_until: float = 0.0
@@ -85,9 +86,7 @@ class JobState(msgspec.Struct, frozen=True, omit_defaults=True):
     missed_count: int = 0
 
     def last(self, *, succeeded: bool) -> float | None:
-        """Return when the latest successful run ended. With `succeeded=False`, return when the latest failed run
-        ended.
-        """
+        """Return when the latest successful run ended or, with `succeeded=False`, the latest failed run."""
         return next((run.finished_at for run in self.finished if run.succeeded == succeeded), None)
 
 
@@ -106,9 +105,9 @@ class JobStateChanged(msgspec.Struct, frozen=True):
 
 
 class JobsCurrent(msgspec.Struct, frozen=True):
-    """A change for the store: it marks the stored states of the jobs as up to date.
+    """A change for the store: set a marker that says that the stored states of the jobs are up to date.
 
-    Restoring a backup drops this mark, because jobs may have run since the backup was made.
+    Restoring a backup deletes this marker, because jobs may have run since the backup was made.
     """
 
 

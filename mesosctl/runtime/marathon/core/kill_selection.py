@@ -85,8 +85,8 @@ def select_surplus(
 ) -> tuple[Instance, ...]:
     """Return the `count` instances to kill after unreachable instances have returned.
 
-    While an instance was unreachable, its replacement was placed without regard to it. So the two together may now
-    violate a constraint. Instances that resolve such a conflict are chosen first.
+    A replacement is placed as if the unreachable instance did not exist. Once that instance has returned, the two
+    together may violate a placement constraint. Instances whose kill resolves such a conflict are chosen first.
     """
     candidates = list(instances)
     chosen: list[Instance] = []
@@ -102,7 +102,7 @@ def _select_preferring_young(
     """Choose like `select`, but among running instances of unknown health always take the youngest.
 
     An older instance that has just returned probably works, and has merely not been checked again. Its younger
-    replacement has no health result because it is still starting, so it is the one to kill.
+    replacement has no health result because the replacement is still starting. So the replacement is killed.
     """
     chosen = select(app, instances, count, healthy=healthy)
 
@@ -121,9 +121,10 @@ def _select_preferring_young(
 def _find_conflict(
     app: RunSpec, instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]
 ) -> list[Instance]:
-    """Return a group of instances that together violate a constraint, or [] if there is none.
+    """Return a group of instances that together violate a placement constraint, or [] if there is no such group.
 
-    The caller must kill one instance of that group. Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, the
+    A group is the instances whose agents have the same value in the constraint's field, such as the same rack. The
+    caller must kill one instance of the returned group. Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, the
     result is the group with the fewest working instances.
     """
     for constraint in app.constraints:
@@ -136,7 +137,7 @@ def _find_conflict(
         groups = list(by_value.values())
 
         if constraint.operator == "CLUSTER":
-            # Without a value, CLUSTER requires all instances to be in the same group, whichever that is.
+            # CLUSTER without a value requires all instances to be in one group, but does not say in which group.
             if len(groups) > 1 and not constraint.value:
                 return min(groups, key=lambda group: (_count_working(group, healthy), len(group)))
             continue
@@ -149,7 +150,7 @@ def _find_conflict(
 def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]) -> int:
     """Count the instances that are running and, if they have health checks, healthy."""
     running = (instance for instance in instances if instance.condition is Condition.RUNNING)
-    # `app.checked` means that the app has health checks.
+    # `healthy` returns None for an instance without health checks, so such an instance needs its own test.
     return sum(not instance.app.has_health_checks or bool(healthy(instance)) for instance in running)
 
 
