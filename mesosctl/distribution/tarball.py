@@ -1,11 +1,11 @@
 """Downloads and verifies release tarballs on the machine where mesosctl runs, before they are sent to the hosts.
 
 Most tarballs are declared in the inventory, the YAML file that describes the cluster. There is one other tarball, the
-*pinned* release of ZooKeeper, whose version and checksum are fixed in mesosctl's source. It is for servers that get
-ZooKeeper neither from an OS package nor from a declared tarball.
+*pinned* release of ZooKeeper, whose version and checksum are fixed in mesosctl's source. A server gets the pinned
+release if it gets ZooKeeper neither from an OS package nor from a declared tarball.
 
-A tarball with an HTTP(S) URL is downloaded into the cluster's state folder, and named after its checksum. No tarball is
-used unless it has the expected SHA-256.
+A tarball with an HTTP(S) URL is downloaded into the local folder where mesosctl keeps the cluster's state. The file is
+named after its checksum. No tarball is used unless it has the expected SHA-256.
 """
 
 from __future__ import annotations
@@ -37,7 +37,11 @@ TIMEOUT = 60
 
 
 class DeclaredTarball(NamedTuple):
-    """A tarball, together with the names of the inventory keys that declare it. Error messages mention these keys."""
+    """A tarball, together with the names of the inventory keys that declare it.
+
+    The fields `location` and `checksum` hold only the names of those keys, for error messages. The actual URL or path
+    is `tarball.location`, and the actual checksum is `tarball.sha256`.
+    """
 
     tarball: Tarball
     location: str
@@ -55,9 +59,9 @@ class DeclaredTarball(NamedTuple):
 
 def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
-    # Some components, such as monitoring, have an inventory section that is named after their role.
-    # `COMPONENT_SECTIONS` maps each such role to a description of its section, whose `model` is the section's class.
-    # `cluster.own` has this cluster's instances of those classes.
+    # Some components, such as monitoring, have an inventory section that is named after their role. Collect this
+    # cluster's sections by that name. `COMPONENT_SECTIONS[role].model` is the class of a role's section, and
+    # `cluster.own` has the cluster's instances of those classes.
     role_by_section_class = {section.model: role for role, section in COMPONENT_SECTIONS.items()}
     component_sections = {role_by_section_class[type(section)]: section for section in cluster.own.values()}
     for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **component_sections}.items():
@@ -71,21 +75,25 @@ def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
 
 
 def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
-    """Return a list with only the pinned release if any of these ZooKeeper servers needs it, and otherwise [].
+    """Return `[the pinned release]` if any of these ZooKeeper servers still needs that release, and otherwise [].
 
-    Each item of `servers` has the facts that were gathered from one server.
+    Each item of `servers` has the facts that one server has reported about itself, such as its OS.
     """
     if not cluster.zookeeper.tarball:
         for facts in servers:
-            # `facts.releases` has the directory and the SHA-256 of each archive that the host has already unpacked.
-            # `HOME` is ZooKeeper's directory.
+            # `choose_tarball` returns None if the server gets ZooKeeper from an OS package. `facts.releases` has the
+            # directory and the SHA-256 of each archive that the server has already unpacked. `HOME` is ZooKeeper's
+            # directory.
             if (tarball := choose_tarball(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
                 return [DeclaredTarball(tarball, location="zookeeper.mirror", checksum="")]
     return []
 
 
 def list_pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
-    """Call `list_needed_pinned` for the cluster's ZooKeeper servers. `facts` is by host name, and may omit hosts."""
+    """Return `[the pinned release]` if one of the cluster's ZooKeeper servers still needs it, and otherwise [].
+
+    `facts` is keyed by host name. Servers that are missing from `facts` are ignored.
+    """
     return list_needed_pinned(
         cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts)
     )
@@ -106,7 +114,7 @@ def ensure_declared(cluster: Cluster) -> None:
 def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
     """Return the local path of a tarball, after downloading it if necessary and verifying its SHA-256.
 
-    Raises MesosctlError if it cannot be downloaded or read, or has the wrong checksum.
+    Raises MesosctlError if the tarball cannot be downloaded or read, or has the wrong checksum.
     """
     tarball = declaration.tarball
     path = locate_tarball(cluster, tarball)
@@ -170,11 +178,11 @@ def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path
 def _list_proxy_attempts(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
     """Return the proxy settings to try for a download, in order.
 
-    Each item is a pair of a suffix for error messages, and the proxy URLs by scheme.
+    Each item is a pair: a text to append to the error message if that attempt fails, and the proxy URLs by scheme.
 
-    This machine's own proxy settings are always tried, because this machine may be outside the hosts' network. The
-    inventory's proxy is normally tried second. For the pinned release it is tried first, unless this machine has a
-    proxy of its own.
+    This machine's own settings are always tried, because this machine may be outside the hosts' network. They may mean
+    a direct connection. The inventory's proxy is normally tried second. It is tried first only for the pinned release,
+    and only if this machine has no proxy of its own.
     """
     address = urllib.parse.urlsplit(declaration.tarball.location)
     proxy = cluster.proxy

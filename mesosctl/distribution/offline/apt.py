@@ -1,9 +1,9 @@
 """Downloads Debian and Ubuntu packages, with all their dependencies, for an offline bundle.
 
-An offline bundle is one file with everything that hosts without internet access need. This machine's apt resolves and
-downloads the packages. It runs with its own root directory, so it neither uses nor changes this machine's installed
-packages. It accepts only packages that the repositories' keys have signed. See apt.conf(5), sources.list(5) and
-deb822(5).
+An offline bundle is one file with everything that hosts without internet access need. The apt of the machine that runs
+mesosctl resolves and downloads the packages. apt gets a private root directory, so it neither uses nor changes this
+machine's installed packages. apt accepts only packages that the repositories' keys have signed. See apt.conf(5),
+sources.list(5) and deb822(5).
 """
 
 from __future__ import annotations
@@ -22,11 +22,13 @@ from mesosctl.errors import MesosctlError, RefusedError
 
 APT = ("apt-get", "-q", "-y")
 COMPONENTS = {"debian": "main", "ubuntu": "main universe"}
+"""The sections of each distribution's archive to use, as they appear at the end of a line in sources.list."""
 KEYRINGS = {
     "debian": Path("/usr/share/keyrings/debian-archive-keyring.gpg"),
     "ubuntu": Path("/usr/share/keyrings/ubuntu-archive-keyring.gpg"),
 }
 PACKAGES_OF_KEYRINGS = {"debian": "debian-archive-keyring", "ubuntu": "ubuntu-keyring"}
+"""The package that installs each file of `KEYRINGS`."""
 INDEX_FIELDS = [
     "Package",
     "Version",
@@ -46,6 +48,8 @@ INDEX_FIELDS = [
 ]
 """The fields that are copied into the bundle's package index. apt needs these fields to decide what to install."""
 
+# The template of apt.conf. `{root}` is the private root directory, and `{settings}` stands for further lines of
+# apt.conf, such as this machine's proxy. Doubled braces are literal braces.
 CONFIGURATION = """\
 Dir "{root}";
 Dir::State::status "{root}/var/lib/dpkg/status";
@@ -75,9 +79,9 @@ class AptRoot(PackageRoot):
     ) -> None:
         """Create apt's directories and configuration in `folder`. Raises RefusedError if apt is not installed.
 
-        By default, apt uses this machine's mirrors and settings. `source` replaces the mirrors with the text of a
-        sources.list, and `settings` replaces the settings with the text of an apt.conf. `others` are additional
-        repositories that the cluster needs, such as Docker's.
+        By default, apt uses this machine's mirrors and download settings. To use other mirrors, pass the text of a
+        sources.list as `source`. To use other settings, pass the text of an apt.conf as `settings`. `others` are
+        additional repositories that the cluster needs, such as Docker's.
         """
         super().__init__(folder, system)
         if not shutil.which("apt-get"):
@@ -139,7 +143,8 @@ class AptRoot(PackageRoot):
 
         for path in paths:
             record = records.get(_parse_name_and_version(path))
-            # Skip a file that an interrupted run has left, and whose version is no longer in the package lists.
+            # The package lists no longer have this file's version. An earlier, interrupted run has left the file
+            # behind, so skip it.
             if not record:
                 continue
 
@@ -149,7 +154,8 @@ class AptRoot(PackageRoot):
                 path.unlink()
                 raise MesosctlError("the file is damaged and was deleted", where=path.name, fix="run this again")
 
-            # apt writes a version's epoch into the file name, as in `name_1%3a2.0_amd64.deb`. The bundle omits it.
+            # apt writes a version's epoch into the file name: version `1:2.0` gives `name_1%3a2.0_amd64.deb`. In the
+            # bundle, that file is called `name_2.0_amd64.deb`.
             name = re.sub(r"_\d+%3a", "_", path.name)
             files[name] = path
             fields = "".join(f"{field}: {record[field]}\n" for field in INDEX_FIELDS if field in record)

@@ -32,10 +32,10 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.support.atomic_files import replacing
 
 FORMATS = {"apt": 1, "dnf": 2}
-"""The format number that introduced each package manager.
+"""For each package manager, the first format number of bundles that supports it.
 
-A bundle is written in the lowest format that supports its packages, so that older releases of mesosctl can read it if
-possible.
+A bundle is written in the lowest format that supports its packages, so that older releases of mesosctl can read the
+bundle if possible.
 """
 MANIFEST = "manifest.json"
 INDICES = {"apt": "Packages", "dnf": "index.tar"}
@@ -64,10 +64,11 @@ class TargetSystem(msgspec.Struct, frozen=True):
     The bundle also contains the dependencies of these packages.
     """
     manager: str = "apt"
+    """The package manager: `apt` or `dnf`."""
 
     @property
     def index(self) -> str:
-        """The name of the packages' index in `folder`."""
+        """The file name of the package index inside `folder`."""
         return INDICES[self.manager]
 
     @property
@@ -76,11 +77,15 @@ class TargetSystem(msgspec.Struct, frozen=True):
 
     @property
     def folder(self) -> str:
+        """The folder of this system's packages in the bundle, such as `packages/debian-12-x86_64`."""
         return f"packages/{self.os.replace(':', '-')}-{self.architecture}"
 
 
 class BundledRuntime(msgspec.Struct, frozen=True):
-    """Describes a member that contains mesosctl's own Mesos, packed for one Python, architecture and C library."""
+    """Describes a member that contains the "runtime", mesosctl's own implementation of Mesos in Python.
+
+    The runtime is packed for one combination of Python version, architecture and C library.
+    """
 
     file: str
     version: str
@@ -110,6 +115,7 @@ class BundleManifest(msgspec.Struct, frozen=True):
     version: str
     """The version of mesosctl that made the bundle."""
     cluster: str
+    """The name of the cluster that the bundle was made for."""
     systems: tuple[TargetSystem, ...] = ()
     runtimes: tuple[BundledRuntime, ...] = ()
     images: tuple[BundledImage, ...] = ()
@@ -119,7 +125,10 @@ class BundleManifest(msgspec.Struct, frozen=True):
 
 
 class FormatOnly(msgspec.Struct, frozen=True):
-    """A manifest's format number alone. It is decoded first, because the other fields may differ in a newer format."""
+    """A manifest's format number alone.
+
+    The number is decoded before the rest of the manifest, because the other fields may differ in a newer format.
+    """
 
     format: int
 
@@ -171,7 +180,9 @@ class OfflineBundle:
     path: Path
     manifest: BundleManifest
     places: Mapping[str, tuple[int, int]]
-    """For each member, the position of its tar header and the position of its content in the bundle's file."""
+    """For each member, two byte offsets in the bundle's file: where its tar header begins, and where its content
+    begins.
+    """
 
     @property
     def size(self) -> int:
@@ -183,7 +194,10 @@ class OfflineBundle:
         return io.BufferedReader(FileRanges(self.path, [(content_offset, self.manifest.files[name].size)]))
 
     def archive(self, names: Sequence[str]) -> io.BufferedReader:
-        """Open a tar stream that contains only these members. Their bytes are read directly from the bundle's file."""
+        """Open a tar stream that contains only the named members.
+
+        Nothing is copied: the stream reads each member's header and content directly from the bundle's file.
+        """
         ranges = []
         for name in names:
             header_offset, content_offset = self.places[name]
@@ -193,14 +207,14 @@ class OfflineBundle:
         return io.BufferedReader(FileRanges(self.path, ranges))
 
     def system(self, os: str, architecture: str) -> TargetSystem | None:
-        """Return the bundle's entry for this operating system and architecture, or None if it has none."""
+        """Return the manifest's entry for this operating system and architecture, or None if there is no such entry."""
         matching = (
             system for system in self.manifest.systems if (system.os, system.architecture) == (os, architecture)
         )
         return next(matching, None)
 
     def verify(self, names: Iterable[str] | None = None) -> None:
-        """Compare the SHA-256 of each named member with the manifest. Raises RefusedError if they differ.
+        """Check each named member against its SHA-256 in the manifest. Raises RefusedError on a mismatch.
 
         If `names` is None, all members are checked.
         """

@@ -1,6 +1,8 @@
 """Creates an offline bundle, for `mesosctl bundle create`.
 
-A bundle is one file with the packages, tarballs and Docker images that hosts without internet access need.
+A bundle is one file with the packages, tarballs and Docker images that hosts without internet access need. The bundle
+also contains the "runtime", mesosctl's own implementation of Mesos in Python.
+
 `BundleMaker` works out what is needed, and downloads it into a working folder. `make_bundle` then writes the file. The
 downloads stay in the working folder until the bundle is written, so that an interrupted run can resume.
 """
@@ -77,10 +79,10 @@ class BundleMaker:
             self.downloads[system.folder] = set().union(*needed)
 
     def list_tarballs(self) -> list[tarball.DeclaredTarball]:
-        """Return the tarballs that the hosts need, except those that are local files and need no download.
+        """Return the tarballs that the hosts need and that have to be downloaded. Local files are left out.
 
-        Besides the tarballs in the inventory, the list may have mesosctl's default ("pinned") release of ZooKeeper. It
-        is included if a freshly installed host of any of the systems would need it.
+        Most tarballs are declared in the inventory, the YAML file that describes the cluster. The list also has
+        mesosctl's default ("pinned") release of ZooKeeper, if a freshly installed host would need that release.
         """
         needed = list(tarball.list_declared(self.cluster))
         if self.cluster.with_role(Role.ZOOKEEPER):
@@ -88,9 +90,10 @@ class BundleMaker:
         return [declared for declared in needed if declared.tarball.is_remote]
 
     def fetch(self, tell: ReportProgress) -> tuple[BundleManifest, dict[str, Path]]:
-        """Download the packages, tarballs and images, and pack mesosctl's own Mesos for each Python on the hosts.
+        """Download the packages, tarballs and images, and pack the runtime for each Python on the hosts.
 
-        Returns the manifest, and a mapping from each path in the bundle to the local file. Raises MesosctlError.
+        `tell` is the progress callback. Returns the manifest, and a mapping from each path in the bundle to the local
+        file. Raises MesosctlError.
         """
         files: dict[str, Path] = {}
         for system in self.systems:
@@ -111,8 +114,8 @@ class BundleMaker:
         runtimes = []
         for platform in self._list_platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
-            # The module `bundled` packs mesosctl's own Mesos into an archive. It also calls that archive a bundle, but
-            # the archive is only one part of the offline bundle.
+            # Pack the runtime into an archive. Despite its name, `ensure_bundle` returns only that archive, which
+            # becomes one file inside the offline bundle.
             packed = bundled.ensure_bundle(platform, self.cluster.state_dir / "bundles", self.cluster)
             name = f"runtime/{packed.sha256}.tar.gz"
             files[name] = packed.path
@@ -162,6 +165,7 @@ class BundleMaker:
             )
 
     def _create_package_root(self, system: TargetSystem) -> PackageRoot:
+        """Return a private apt or dnf installation that downloads the packages for one system."""
         folder = self.folder / system.folder
         others = requirements.list_extra_repositories(self.cluster, system)
         if system.manager == "dnf":
@@ -169,17 +173,19 @@ class BundleMaker:
         return AptRoot(folder, system, others=others)
 
     def _list_platforms(self) -> list[Platform]:
-        """Return the distinct platforms (Python, architecture, libc) for which mesosctl's own Mesos must be packed."""
+        """Return the distinct platforms (Python, architecture, libc) for which the runtime must be packed."""
         platforms: dict[Platform, None] = {}
-        # The platform follows from a host's facts, such as its OS. Use the facts that a freshly installed host of each
-        # system would report.
+        # A host's platform is normally derived from its "facts", which the host reports about itself. No host is asked
+        # here, so use the facts that a freshly installed host of each system would report.
         host_facts = [requirements.make_fresh_host_facts(system) for system in self.systems]
-        # On the RHEL family, Python is one of the bundle's packages, and `offered_python` is that package's name. But
-        # existing hosts may have been set up with python3.11, and they keep using it. So pack Mesos for python3.11 too.
+        # On the RHEL family, the bundle provides Python as a package, and `offered_python` is that package's name. But
+        # existing hosts may have been set up with python3.11, and they keep using python3.11. So pack the runtime for
+        # that version too.
         host_facts += [replace(facts, offered_python="python3.11") for facts in host_facts if facts.offered_python]
 
         for facts in host_facts:
             for host in self.cluster.hosts:
+                # `runs_bundled` says whether the host runs mesosctl's runtime.
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
                     platforms[platform] = None
         return list(platforms)

@@ -1,8 +1,8 @@
 """Downloads packages of the RHEL family, with all their dependencies, for an offline bundle.
 
-An offline bundle is one file with everything that hosts without internet access need. This machine's dnf resolves and
-downloads the packages, and uses the proxy from its own configuration. It runs with an empty root directory, so it
-neither uses nor changes this machine's installed packages.
+An offline bundle is one file with everything that hosts without internet access need. The dnf of the machine that runs
+mesosctl resolves and downloads the packages, through the proxy in dnf's own configuration. dnf gets an empty root
+directory, so it neither uses nor changes this machine's installed packages.
 
 Every rpm must be signed with a key that one of the repositories lists. Those keys go into the bundle, so that the hosts
 can verify the signatures again. See dnf(8), dnf.conf(5) and createrepo_c(8).
@@ -27,13 +27,15 @@ DNF_VARIABLES_DIR = Path("/etc/dnf/vars")
 FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
 """The name that an rpm gets in a bundle, as a query format for `rpm`.
 
-A repository may use any name for the file. This form is used instead, because it can also be built from a row of the
-table that dnf prints before it installs.
+Downloaded files must be matched with the rows of the table that dnf prints before it installs. That table has no file
+names, and a repository may name its files freely. So both a file and a row are identified by this name.
 """
 TRANSACTION_ROW = re.compile(r"^ (\S+)\s+(\w+)\s+(?:\d+:)?(\S+-\S+)\s+\S+\s+([\d.]+) *([kMG]?) *$", re.MULTILINE)
-"""Matches a row of the table that dnf prints before it installs: name, architecture, version, repository, size.
+"""Matches a row of the table that dnf prints before it installs.
 
-After a long value, dnf continues the row on the next line.
+An example is ` bash  x86_64  5.1.8-9.el9  baseos  1.7 M`. The groups are the name, the architecture, the version
+without its epoch, the size and the size's unit. A row may span two lines, because dnf breaks the line after a long
+value.
 """
 UNITS = {"": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 
@@ -55,14 +57,16 @@ class DnfRoot(PackageRoot):
         super().__init__(folder, system)
         repositories = read_repositories(files, others)
 
-        # dnf insists on being root, even to download.
+        # dnf insists on being root, even to download. For any other user, this prefix runs a command as root inside a
+        # user namespace.
         self._as_root = ["unshare", "--map-root-user"] if os.geteuid() else []
         self._check_tools()
 
         self._rpms = self._root / "rpms"
         self._work = self._root / "work"
         self._downloads_by_packages: dict[tuple[str, ...], set[Download]] = {}
-        # An interrupted run may have trusted other keys, so delete its working files. Only its downloads are kept.
+        # An interrupted run may have imported signing keys that are no longer wanted, so delete that run's working
+        # files. Only the downloaded rpms are kept.
         if self._work.exists():
             shutil.rmtree(self._work)
         self._rpms.mkdir(parents=True, exist_ok=True)
@@ -71,8 +75,8 @@ class DnfRoot(PackageRoot):
             repositories.write(file, space_around_delimiters=False)
 
         self._installation = self._work / "root"
-        # Repository URLs may use this machine's dnf variables, so copy them. Leave out the release and the
-        # architecture, which must be those of the target system.
+        # Repository URLs may use this machine's dnf variables, so copy the variables. Leave out the release and the
+        # architecture, because these must describe the target system.
         if DNF_VARIABLES_DIR.is_dir():
             skip_platform_variables = shutil.ignore_patterns("releasever", "arch", "basearch")
             shutil.copytree(DNF_VARIABLES_DIR, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
@@ -80,8 +84,9 @@ class DnfRoot(PackageRoot):
     def list_package_groups(self) -> list[Sequence[str]]:
         """Return all packages as one group, so that dnf resolves their dependencies together.
 
-        Resolving them separately could miss packages, because some dependencies of an rpm apply only if another package
-        is installed too.
+        The base class returns a group for each component, such as ZooKeeper or Docker. Resolving those groups
+        separately could miss packages, because some dependencies of an rpm apply only if another package is installed
+        too.
         """
         return [[name for names in super().list_package_groups() for name in names]]
 
@@ -233,7 +238,7 @@ def parse_transaction_table(output: str) -> set[Download]:
 
 
 def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository]) -> configparser.ConfigParser:
-    """Merge the enabled repositories of the .repo `files` and the repositories `others` into one configuration.
+    """Merge the enabled repositories of the .repo `files` into one configuration, and add the repositories in `others`.
 
     Signature checks are turned on for every repository. Raises RefusedError if a file is invalid, a repository has no
     key, or no repository is enabled.
@@ -268,10 +273,11 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
 
 
 def _locate_key(address: str, file: Path) -> str:
-    """Return the URL at which this machine can read a signing key that the .repo `file` refers to.
+    """Return the URL at which this machine can read a signing key.
 
-    A .repo file that was copied from a host may refer to a path on that host. If the path does not exist here, a copy
-    of the key next to the .repo file is used. Raises RefusedError if there is no such copy.
+    `address` is the key's URL in the .repo `file`. That file may have been copied from a host, and so may name a path
+    that exists only on that host. In that case, look for a copy of the key next to the .repo file. Raises RefusedError
+    if there is no such copy.
     """
     path = Path(address.removeprefix("file://"))
     if not address.startswith("file://") or path.exists():

@@ -18,7 +18,10 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.support.atomic_files import replacing
 
 LAYERS = "{{.Created}} {{json .RootFS.Layers}}"
-"""A format for `docker image inspect` that identifies an image. The same image gives the same text on any engine."""
+"""A format for `docker image inspect` that prints an image's creation time and layer digests.
+
+This text identifies the image, because the same image gives the same text on any engine.
+"""
 
 
 def check(names: tuple[str, ...]) -> None:
@@ -57,8 +60,8 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
 def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
     """Write the output of `docker save` to `target`, compressed with gzip. Raises MesosctlError.
 
-    `selection` has the arguments that select the image. The gzip header has no name and no time, so that the same image
-    always gives the same bytes.
+    `selection` has the arguments for `docker save`: the image's name, possibly after a `--platform` option. The gzip
+    header has no file name and no time, so that the same image always gives the same bytes.
     """
     with subprocess.Popen(["docker", "save", *selection], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         assert process.stdout

@@ -42,8 +42,12 @@ RELEASES = {
     "ubuntu:26.04": ("resolute", "glibc 2.43"),
     **dict.fromkeys(RHEL, ("", "glibc 2.34")),
 }
-"""The codename and the C library of each system that the user can select by name, without contacting a host."""
+"""The codename and the C library of each system that the user can name on the command line.
+
+For any other system, mesosctl has to ask a host for these values (see `detect_system`).
+"""
 DISTRIBUTIONS = ("debian", "ubuntu")
+"""The supported distributions that use apt."""
 EXTRA = "Extra packages"
 """The key in `TargetSystem.components` for the additional packages that the user has asked for."""
 
@@ -96,9 +100,9 @@ def make_fresh_host_facts(system: TargetSystem) -> Facts:
 
 
 def find_offered_python(system: TargetSystem) -> str:
-    """Return the name of the Python package among the system's packages, such as `python3.12`, or "".
+    """Return the name of the Python package that the bundle provides for this system, such as `python3.12`, or "".
 
-    This matters only for the RHEL family, which has several Python packages to choose from.
+    This matters only for the RHEL family, which has several Python packages to choose from (`RHEL_PACKAGES`).
     """
     names = {name for component in system.components.values() for name in component}
     return next((name for name in RHEL_PACKAGES if name in names), "")
@@ -107,8 +111,8 @@ def find_offered_python(system: TargetSystem) -> str:
 def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
     """Raise RefusedError if no bundle can be created for this cluster on these systems.
 
-    There are three reasons. A system may be unsupported. The cluster may want the distribution's Docker package, which
-    the RHEL family does not have. Or the repository of Mesos may have no signing key.
+    There are three reasons. A system may be unsupported. The cluster may be configured to take Docker from the OS's own
+    repositories, but the RHEL family has no such package. Or the package repository for Mesos may have no signing key.
     """
     for system in systems:
         if not is_supported(system):
@@ -117,7 +121,8 @@ def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> 
                 fix="point these hosts at a mirror of their repositories",
             )
 
-    # If only some systems use dnf, the agents may all be on the other systems, so there is no reason to refuse.
+    # Only agents need Docker. In a cluster with both apt and dnf systems, all agents might be on the apt systems. So
+    # refuse only if every system uses dnf.
     only_dnf = all(system.manager == "dnf" for system in systems)
     if only_dnf and cluster.with_role(Role.AGENT) and cluster.docker.source == "os":
         raise RefusedError(f"no Docker package exists for {systems[0].os}", fix="set docker.source to docker")
@@ -131,15 +136,19 @@ def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> 
 
 
 def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
-    """Return the repositories of Docker and of Mesos, if `bootstrap` would add them to a host with internet access."""
+    """Return the repositories that the cluster needs on this system, besides the OS's own repositories.
+
+    These are Docker's repository and the repository of Mesos. Each is included only if `mesosctl bootstrap` would add
+    it to a host with internet access.
+    """
     facts = make_fresh_host_facts(system)
     mesos = cluster.distribution
     needed: list[SignedRepository] = []
     if cluster.with_role(Role.AGENT) and docker.choose_engine_source(cluster, facts) == "docker":
         needed.append(SignedRepository("docker", *docker.locate_repository_and_key(cluster, facts)))
 
-    # Clusterd is a third party's build of Mesos, and its repository depends on the system. `resolve_packages` fills in
-    # that repository. It returns any other build unchanged.
+    # `cluster.distribution` says which build of Mesos to install. For Clusterd, a third party's build, the repository
+    # depends on the system, and `resolve_packages` fills in that repository. Any other build is returned unchanged.
     if isinstance(mesos, MesosPackages):
         mesos = clusterd.resolve_packages(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
@@ -152,8 +161,8 @@ def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequenc
 
     Every host of the cluster is assumed to run the system. The `extra` packages are listed under the key `EXTRA`.
     """
-    # If `extra` includes a Python package, the hosts will use that Python. So the facts must be made from a system that
-    # already has the `extra` packages.
+    # If the user has put a Python package into `extra`, the hosts will use that Python. `make_fresh_host_facts` looks
+    # for that package in the system's `components`, so pass a system that already lists the `extra` packages.
     facts = make_fresh_host_facts(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
     by_component: dict[str, dict[str, None]] = {}  # each inner dict is an ordered set of package names
     for host in cluster.hosts:
@@ -174,10 +183,13 @@ def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequenc
 def list_component_packages(
     cluster: Cluster, host: Host, facts: Facts, components: Iterable[str] = tasks.COMPONENT_NAMES
 ) -> Iterator[tuple[str, Packages]]:
-    """Yield the packages that these components need on a host, as pairs of the component's title and a `Packages`."""
+    """Yield the packages that these components need on a host.
+
+    Each item is a pair: the component's title, and a `Packages` object with the names of the packages.
+    """
     for name in components:
-        # A component's resources are the files, services and packages that it needs. Skip `ssh_keys`: it installs no
-        # packages, and computing its resources would require the SSH keys.
+        # A component's "resources" are the files, services and packages that it needs. Skip the component `ssh_keys`.
+        # It installs no packages, and computing its resources would require the SSH keys.
         if name != "ssh_keys":
             module = tasks.module_of(name)
             yield from ((module.TITLE, item) for item in _select_packages(module.resources(cluster, host, facts)))

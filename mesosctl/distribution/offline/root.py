@@ -1,9 +1,9 @@
 """The base class for downloading the packages of an offline bundle with apt (`apt.py`) or dnf (`dnf.py`).
 
 An offline bundle is one file with everything that hosts without internet access need. To download the packages, the
-package manager runs with a private root directory in which nothing is installed. It therefore downloads every
-dependency, and works for any release of the target distribution. This machine's own packages and package lists stay
-untouched.
+package manager runs with a private root directory in which nothing is installed. The package manager therefore
+downloads every dependency, and can do so for any release of the target distribution. The packages and package lists of
+the machine that runs mesosctl stay untouched.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 """Maps an architecture as `uname -m` prints it to the name that Debian and Docker use."""
 
 Progress = Callable[[int], None]
-"""Called with the number of bytes that have arrived."""
+"""A progress callback. Its argument is the total size of the files that have been downloaded so far, in bytes."""
 
 
 class Download(NamedTuple):
@@ -83,7 +83,7 @@ class PackageRoot(ABC):
 
     @abstractmethod
     def build_repository(self) -> dict[str, Path]:
-        """Verify the downloads, and write an index that makes them a flat repository.
+        """Verify the downloads, and write a package index, so that the files can serve as a repository in one folder.
 
         Return the local path of the index and of each package, by the file's name in that repository.
         """
@@ -144,7 +144,10 @@ class PackageRoot(ABC):
         return self._make_error(output, "run this again: it continues where it stopped")
 
     def _make_error(self, output: str, fix: str) -> MesosctlError:
-        """Return an error that quotes up to five lines that explain the failure, or else the end of the output."""
+        """Return an error that quotes the package manager's explanation of a failure, in at most five lines.
+
+        If no explanation is recognized, the error quotes the end of the output instead.
+        """
         reasons = dict.fromkeys(line.strip() for line in self._extract_error_lines(output))
         text = "\n  ".join(list(reasons)[:5]) or output.strip()[-500:]
         return MesosctlError(
