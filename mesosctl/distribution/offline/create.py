@@ -60,7 +60,7 @@ class BundleMaker:
     downloads: dict[str, set[Download]] = field(default_factory=dict)
     """The packages that remain to be downloaded for each system, by `TargetSystem.folder`."""
 
-    def prepare(self, tell: ReportProgress) -> None:
+    def prepare(self, report_progress: ReportProgress) -> None:
         """Validate the options, update the package lists, and fill in `downloads`. Raises MesosctlError."""
         self._check_repo_files()
         images.check(tuple(self.images))
@@ -71,7 +71,7 @@ class BundleMaker:
             )
 
         for system in self.systems:
-            tell(f"package lists of {system.name}", 0, 0)
+            report_progress(f"package lists of {system.name}", 0, 0)
             root = self._create_package_root(system)
             self._roots[system.folder] = root
             root.update()
@@ -191,17 +191,19 @@ class BundleMaker:
         return list(platforms)
 
 
-def _report_download_progress(tell: ReportProgress, what: str, bytes_before: int, size: int, bytes_now: int) -> None:
+def _report_download_progress(
+    report_progress: ReportProgress, description: str, bytes_before: int, size: int, bytes_now: int
+) -> None:
     """Report how many of `size` bytes this run has downloaded.
 
     `bytes_now` is the current size of all downloaded files. It includes `bytes_before`, which earlier runs have
     downloaded.
     """
-    tell(what, bytes_now - bytes_before, size)
+    report_progress(description, bytes_now - bytes_before, size)
 
 
-def make_bundle(maker: BundleMaker, path: Path, tell: ReportProgress) -> OfflineBundle:
+def make_bundle(maker: BundleMaker, path: Path, report_progress: ReportProgress) -> OfflineBundle:
     """Download everything for a prepared `maker`, and write the bundle to `path`. Raises MesosctlError."""
-    manifest, files = maker.fetch(tell)
-    tell(f"writing {path}", 0, 0)
+    manifest, files = maker.fetch(report_progress)
+    report_progress(f"writing {path}", 0, 0)
     return write(path, manifest, files)

@@ -215,8 +215,10 @@ class DnfRoot(PackageRoot):
         return self._rpms.glob("*.rpm")
 
     def _extract_error_lines(self, output: str) -> Iterable[str]:
-        reason = r"^(?:Error: \S| +- | Problem|Public key for|Package \S+ is not signed|Curl error|Status code).*"
-        return re.findall(reason, output, re.MULTILINE)
+        error_line_pattern = (
+            r"^(?:Error: \S| +- | Problem|Public key for|Package \S+ is not signed|Curl error|Status code).*"
+        )
+        return re.findall(error_line_pattern, output, re.MULTILINE)
 
     def _make_download_error(self, output: str) -> MesosctlError:
         if "Error downloading packages" in output:
