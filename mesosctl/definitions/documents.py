@@ -32,7 +32,7 @@ _YAML_FIXES = {
     "@": "put a value that begins with @ in quotes",
     "*": "put a value that begins with * in quotes",
 }
-"""Advice for common YAML mistakes. Each key is the text that is found at the position of the error."""
+"""Advice for common YAML mistakes. The advice is given if the file has the key's text at the position of the error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +166,7 @@ def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
 def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = False) -> Any:
     """Return a copy of a parsed value in which every `_Scalar` is a plain value, and every key is a string.
 
-    With `as_text`, numbers and booleans become strings. It is set for everything inside one of the
+    With `as_text`, numbers and booleans become strings. The recursion sets `as_text` when it enters any of the
     `STRING_ONLY_FIELDS`. `path` is the value's place in the document, such as `.env.PORT`, for messages. Raises
     UsageError for infinity or NaN, which JSON cannot express.
     """
@@ -186,8 +186,8 @@ def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = Fals
         return [_to_plain_value(item, f"{path}[{index}]", name, as_text=as_text) for index, item in enumerate(value)]
 
     if isinstance(value, _Scalar):
-        # In a string-only field, `NAME: null` stays None, which means that the variable is not set, as it does in JSON.
-        # But `NAME:` without a value becomes "".
+        # In a string-only field such as `env`, `NAME: null` stays None, which means that the variable is not set. This
+        # matches null in a JSON file. But `NAME:` without a value becomes "".
         is_explicit_null = value.value is None and value.text != ""
         if as_text and not is_explicit_null:
             return value.text
@@ -206,6 +206,7 @@ class _Loader(yaml.SafeLoader):
     """
 
     def construct_spelled(self, node: yaml.ScalarNode) -> _Scalar:
+        """Parse a scalar as SafeLoader would, and keep its original spelling beside the value."""
         return _Scalar(yaml.SafeLoader.yaml_constructors[node.tag](self, node), node.value)
 
 

@@ -26,6 +26,7 @@ STRING_MAP_FIELDS = ("env", "environment", "labels")
 _POD_PATHS = {"instances": ["scaling", "instances"], "env": ["environment"]}
 """Maps some fields of an app to the path at which a pod has the same setting."""
 _KEY_PATTERN = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
+"""Matches the key of an assignment. After `env.`, `environment.` or `labels.`, any character but `=` is allowed."""
 
 
 def is_assignment(word: str) -> bool:
@@ -34,11 +35,11 @@ def is_assignment(word: str) -> bool:
 
 
 def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) -> Json:
-    """Return the top-level fields of `app` that are changed by a definition file and by the assignments in `words`.
+    """Apply a definition file and assignments to an app, and return the top-level fields that they set.
 
-    `app` is the current definition of an app or a pod, and is not modified. The file is applied first. Each returned
-    field has its complete new value, even if only a part of it changes. A field that an assignment removes has the
-    value None.
+    `app` is the current definition of an app or a pod, and is not modified. `words` are the assignments, as
+    command-line arguments. The file is applied first. Each returned field has its complete new value, even if only a
+    part of the field changes. A field that an assignment removes has the value None.
 
     Raises UsageError if an assignment is invalid, or if the file defines anything other than this app.
     """
@@ -70,7 +71,7 @@ def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) ->
 
 
 def with_port(app: Json, port: int) -> Json:
-    """Return a copy of the app that uses bridge networking and maps this container port to a free port of the host."""
+    """Return a copy of the app with bridge networking, in which container port `port` is mapped to a free host port."""
     container = {**app["container"], "portMappings": [{"containerPort": port, "hostPort": 0}]}
     return {**app, "container": container, "networks": [{"mode": "container/bridge"}]}
 

@@ -41,8 +41,8 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     if not invisible:
         return DefinitionText(parse_documents(text, name), tuple(warn_about_repeated_keys(text, name)))
 
-    # Prepare one error for all invisible characters. It has the position of the first character, and lists the others
-    # below.
+    # Prepare one error for all invisible characters. The error has the position of the first character, and lists the
+    # other characters on further lines.
     problems = [(f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible]
     where, problem = problems[0]
     other_problems = [f"{position}: {message}" for position, message in problems[1:]]
@@ -62,7 +62,11 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
 
 
 def _looks_different(parsed: list[Any], text: str, name: str) -> bool:
-    """Return whether the invisible characters have changed any keys, types or words in the `parsed` documents."""
+    """Return whether the invisible characters have changed any keys, types or words in the `parsed` documents.
+
+    To find out, `text` is parsed again without those characters. If that second parse fails, there is nothing to
+    compare, and the result is False.
+    """
     try:
         return _normalize_appearance(parsed) != _normalize_appearance(
             parse_documents(normalize_invisible_characters(text), name)
@@ -89,9 +93,10 @@ def _decode_text(data: bytes, name: str) -> str:
 
 
 def _normalize_appearance(value: object) -> object:
-    """Return a form of a document for comparisons that ignore invisible characters inside string values.
+    """Return a simplified copy of a document, so that comparisons ignore invisible characters inside string values.
 
-    Strings become lists of words. Other values become their `repr`, so that 1, 1.0 and True differ.
+    String values become lists of words. Keys stay unchanged. Other values become their `repr`, so that 1, 1.0 and True
+    differ.
     """
     if isinstance(value, dict):
         return {key: _normalize_appearance(item) for key, item in value.items()}

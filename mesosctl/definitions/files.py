@@ -38,7 +38,7 @@ class Definition:
     """One app, pod, group or job, as it was read from a file."""
 
     source: str
-    """The file that it comes from."""
+    """The name of the file that the definition was read from, for messages."""
     body: Json
     """The JSON object. After `assign_id` or `with_own_id`, it has an absolute id and no read-only fields."""
     warnings: tuple[str, ...] = ()
@@ -81,7 +81,10 @@ class Definition:
 
     @property
     def apps(self) -> list[tuple[str, Json]]:
-        """The absolute id and the JSON of each app in this definition. A pod has none, and an app has only itself."""
+        """The absolute id and the JSON of each app in this definition.
+
+        For a pod, the list is empty. For an app, the list has only that app.
+        """
         if self.is_group:
             return list_group_apps(self.body)
         return [] if self.is_pod else [(self.id, self.body)]
@@ -243,7 +246,10 @@ def _unwrap_pod_status(body: Json) -> Json:
 
 
 def _extract_exported_definitions(document: object) -> list[Json]:
-    """Return the definitions in an export, or [] if the document is not an export."""
+    """Return the definitions in an export, or [] if the document is not an export.
+
+    An export is the output of `app list`, `app show` or Marathon's API, such as `{"apps": [...]}`.
+    """
     if not isinstance(document, dict) or "id" in document:
         return []
 
@@ -251,8 +257,8 @@ def _extract_exported_definitions(document: object) -> list[Json]:
     pod_statuses = _filter_objects(document.get("pods")) or _filter_objects([document.get("pod")])
     pods = [_unwrap_pod_status(pod) for pod in pod_statuses]
     if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
-        # In an export, every app and pod has an id and a version. So this document is a group whose id will be given
-        # with --id.
+        # In an export, every app and pod has an id and a version, and here that is not so. The document must be a group
+        # without an id of its own. The user will give the group's id with --id.
         return []
     return [*(_strip_added_fields(app, "app") for app in apps), *(_strip_added_fields(pod, "pod") for pod in pods)]
 

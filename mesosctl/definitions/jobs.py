@@ -24,7 +24,10 @@ def job_id(text: str) -> str:
 
 
 def split_jobs(definitions: Iterable[Definition]) -> tuple[list[Definition], list[Definition]]:
-    """Return two lists: the apps, pods and groups among the definitions, and the jobs as `as_jobs` returns them."""
+    """Separate the jobs from the other definitions, and return `(others, jobs)`.
+
+    The jobs are normalized by `as_jobs`.
+    """
     definitions = list(definitions)
     others = [definition for definition in definitions if not definition.is_job]
     return others, as_jobs(definition for definition in definitions if definition.is_job)
@@ -46,11 +49,12 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
 
 
 def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
-    """Return the definition of a job that runs once, with a random id. Marathon removes it some time afterwards.
+    """Return the definition of a job that runs once, with a random id. Marathon removes the job some time after its
+    run.
 
-    Some user accounts may deploy only to one Marathon group. For such a user, `group` is that group, and otherwise it
-    is None. The job is then created in that group. Its container gets bridge networking, because such a user may not
-    use the host's network.
+    Some user accounts may deploy only to one Marathon group. For such a user, pass that group as `group`, and the job
+    is created there. The job's container then gets bridge networking, because such a user may not use the host's
+    network. For other users, pass None.
     """
     run: Json = {"cpus": cpus, "mem": mem, "disk": 0}
     if cmd:

@@ -18,7 +18,8 @@ from mesosctl.support.text import decode_text, detect_utf16, find_invisible_char
 _MAX_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
 """The size of the largest input that can be a valid secret.
 
-That input is the longest allowed value in UTF-16, with a byte-order mark and a Windows line ending.
+The input may be larger than the secret. UTF-16 doubles the size, and a byte-order mark and a Windows line ending may be
+added.
 """
 _STORED_AS_IS = "It is stored as it is; --raw silences this warning"
 
@@ -45,9 +46,9 @@ def validate_secret_name(name: str) -> str:
 def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
     """Read a secret's value from a stream.
 
-    A single line of text is converted to UTF-8, and loses its byte-order mark and its line ending. Any other input is
-    assumed to be a file whose exact content matters, and is kept byte for byte. With `raw`, every value is kept as it
-    is.
+    A single line of text is converted to UTF-8, and its byte-order mark and line ending are removed. Any other input is
+    assumed to be a file whose exact content matters, and is kept byte for byte. With `raw`, every value is kept byte
+    for byte.
 
     Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
     """
@@ -76,8 +77,9 @@ def _normalize_value(data: bytes) -> GivenValue:
 
     line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
     if detect_utf16(data) and not (text.isascii() or text.endswith("\n")):
-        # This is probably a binary key that happens to begin like a UTF-16 byte-order mark. Such a key is often decoded
-        # without an error, because most pairs of bytes are valid letters in UTF-16.
+        # The data begin like UTF-16, but are neither ASCII nor a complete line. They are probably a binary key whose
+        # first bytes happen to equal a byte-order mark. Decoding such a key often succeeds, because most pairs of bytes
+        # are valid characters in UTF-16.
         return GivenValue(data)
 
     if _is_printable(line):

@@ -53,8 +53,9 @@ class DevCluster:
     processes: Mapping[str, int]
     """Process ids, by program."""
     started: Mapping[str, str]
-    """The start time of each program's process, in ticks since boot. It reveals whether a process id has been
-    reused.
+    """The start time of each program's process, in clock ticks since boot.
+
+    If a process with the same id has another start time, the id has been reused.
     """
     urls: Mapping[str, str]
     folder: str
@@ -144,8 +145,8 @@ def start(*, keep: bool) -> DevCluster:
     except BaseException as error:
         for process in processes.values():
             _send_signal(process, signal.SIGTERM)
-        # After Ctrl-C, also delete the cluster's folder. After an error, keep the folder until the next start, so that
-        # the user can read the logs.
+        # After Ctrl-C, also delete the cluster's folder. After an error, keep the folder, so that the user can read the
+        # logs.
         if isinstance(error, KeyboardInterrupt):
             started = {program: _read_start_time(process) for program, process in processes.items()}
             stop(
@@ -209,9 +210,10 @@ def _stop_program(cluster: DevCluster, program: str, signal_number: int) -> bool
 
 
 def _kill_orphaned_tasks(cluster: DevCluster) -> None:
-    """Kill the tasks of an agent that crashed.
+    """Kill the tasks that a crashed or killed agent has left running.
 
-    This starts a new agent with `--recover=cleanup`, which finds the tasks in the checkpoints, kills them and exits.
+    The function starts a new agent with `--recover=cleanup`. That agent finds the tasks in the state that the old agent
+    saved on disk, kills them and exits.
     """
     folder = Path(cluster.folder)
     if not (folder / "agent" / "meta").exists():
@@ -257,7 +259,9 @@ def _build_arguments(folder: Path, ports: Mapping[str, int], docker_socket: str)
             *(["--containerizers=docker,mesos", f"--docker_socket={docker_socket}"] if docker_socket else []),
             "--no-switch_user",
             "--task_log_size=10MB",
-            # An executor in a container may run under another uid, so the agent must recognize it by a token.
+            # An executor is the process that runs a task for the agent. With `--owner_only`, the agent accepts only
+            # requests from this user. But an executor in a container may run under another uid, so it identifies itself
+            # with a token.
             f"--jwt_secret_key={folder}/{EXECUTOR_KEY_FILE}",
             "--authenticate_http_executors",
         ],

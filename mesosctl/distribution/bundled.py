@@ -9,12 +9,12 @@ a CPU architecture and a C library. A bundle is laid out like an installation pr
     etc/mesos/    templates of configuration files
     lib/mesosctl/ a virtual environment for the host's Python, with the runtime and its dependencies
 
-A bundle needs nothing from the host but its Python, and works wherever it is unpacked. Packing the same content always
+A bundle needs nothing from the host but Python, and works wherever it is unpacked. Packing the same content always
 gives the same bytes, so the archive's SHA-256 digest identifies a build.
 
-Bundles are cached in the cluster's state folder as `DIGEST.tar.gz`. But the digest is only known after packing, so it
-cannot be the cache's key. The key is a fingerprint of the bundle's inputs. For each bundle, the cache has a small
-*mark* file named `FINGERPRINT.sha256`, which contains the digest.
+Bundles are cached on this machine as `DIGEST.tar.gz`. But the digest is only known after packing, so a bundle is
+looked up by a fingerprint of its inputs instead. For each bundle, the cache has a small file `FINGERPRINT.sha256` that
+contains the digest. The code calls this file the bundle's *mark*.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ FORMAT = "3"
 MAX_CACHED_BUNDLES = 4
 """The number of archives that the cache keeps."""
 COMPRESSION = 4
-"""gzip's compression level. The default level saves only 4 % more, but takes twice as long, and delays all hosts."""
+"""gzip's compression level. The default level would save only 4 % more, but take twice as long while all hosts wait."""
 MTIME = 315532800
 """The modification time of every file in the archive: 1980-01-01."""
 
@@ -64,6 +64,10 @@ LINKS = {
     "sbin/mesos-stop-slaves.sh": "mesos-stop-agents.sh",
 }
 """Symbolic links for the older names that contain "slave". Each link's path maps to its target."""
+# A launcher is the shell script that starts one program of the runtime. It first finds its own real path. It then cuts
+# its path in the archive, `{path}`, off the end, which leaves the folder of the unpacked bundle (`$release`). Next it
+# runs the optional line `{first_step}`. Finally it runs the Python module `{module}` with the bundle's Python, in
+# isolated mode (`-I`).
 LAUNCHER_TEMPLATE = """\
 #!/bin/sh
 # Runs {module} with the Python packages next to it, wherever this prefix is.
@@ -152,7 +156,7 @@ def fits_platform(platform: Platform, version: str, interpreter: str, architectu
 
 
 def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> None:
-    """Add a bundle from another machine to the cache. The same release of mesosctl must have packed it.
+    """Add a bundle from another machine to the cache. The same release of mesosctl must have packed the bundle.
 
     Nothing is done if the platform already has a cached bundle, or if this machine can pack a bundle without
     downloading anything.

@@ -1,8 +1,8 @@
 """Finds the Debian or Ubuntu mirrors and the apt settings that this machine uses.
 
-Two features of mesosctl download packages: the lab, which runs local containers as hosts for trying mesosctl, and
-`bundle create`, which collects packages for hosts without internet. Both use this machine's mirrors and settings, so
-that they work wherever this machine's apt works.
+Two features of mesosctl download packages. The *lab* runs local containers as hosts for trying mesosctl. `bundle
+create` collects packages for hosts without internet. Both features use this machine's mirrors and settings, so that
+they work wherever this machine's apt works.
 
 The module reads sources.list(5) in both of its formats, and the output of `apt-config dump`.
 """
@@ -65,7 +65,9 @@ class PackageSource:
 
 
 def find_package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
-    """Return this machine's Debian mirrors and apt settings. If it does not run Debian, use the public mirrors."""
+    """Return this machine's Debian mirrors and apt settings. On another distribution, return Debian's public
+    mirrors.
+    """
     archive, security = find_mirrors("debian", etc)
     return PackageSource(archive, security, read_download_settings(), release)
 
@@ -116,9 +118,7 @@ def _read_source_entries(apt: Path) -> Iterator[tuple[str, str]]:
 
 
 def read_download_settings() -> str:
-    """Return this machine's apt settings that affect downloads, as lines of an apt.conf. Return "" if apt is
-    missing.
-    """
+    """Return this machine's apt settings that affect downloads, as lines of an apt.conf, or "" without apt."""
     try:
         dump = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):

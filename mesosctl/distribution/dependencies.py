@@ -101,7 +101,7 @@ def resolve_dependencies(target: Platform, folders: Sequence[Path] | None = None
 def _select_requirements(
     distribution: metadata.Distribution, extras: Iterable[str], target: Platform
 ) -> Iterator[Requirement]:
-    """Yield the requirements of a package that apply on a platform, including those of the given extras."""
+    """Yield the requirements of a package that apply on a platform, including the requirements of the given extras."""
     environments = [
         {**environment, "extra": extra} for environment in _make_marker_environments(target) for extra in ("", *extras)
     ]
@@ -112,10 +112,10 @@ def _select_requirements(
 
 
 def _make_marker_environments(target: Platform) -> Iterator[dict[str, str]]:
-    """Yield two dictionaries with the values of the environment markers on a platform.
+    """Yield the values that conditions such as `python_version < "3.11"` (environment markers) see on a platform.
 
-    The patch version of the host's Python is unknown. So the first dictionary assumes the lowest patch version, and the
-    second the highest.
+    The patch version of the host's Python is unknown, so two dictionaries are yielded. The first assumes the lowest
+    patch version, and the second the highest.
     """
     version = f"{target.python[0]}.{target.python[1]}"
     for patch in ("0", "99"):
@@ -142,7 +142,10 @@ def installed_fits(target: Platform) -> bool:
 
 
 def _fits(distribution: metadata.Distribution, supported: set[Tag]) -> bool:
-    """Whether an installed distribution was built for one of these tags."""
+    """Return whether an installed package was built for any of the `supported` wheel tags.
+
+    A package without a list of its files never fits, because it could not be copied into the archive.
+    """
     if distribution.files is None:
         return False
     tags = re.findall(r"^Tag: (\S+)$", distribution.read_text("WHEEL") or "", re.MULTILINE)
@@ -208,8 +211,9 @@ def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> lis
 def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
     """Download the dependencies in rounds, each round into a new subfolder, and return the packages.
 
-    Each round downloads the packages that the earlier rounds' packages require on the host. pip cannot be left to
-    follow the requirements, because it would evaluate them for this machine's Python instead of the host's.
+    After each round, the requirements of the downloaded packages are evaluated for the host. The next round downloads
+    whatever is still missing. pip could follow requirements itself, but it would evaluate them for this machine's
+    Python instead of the host's.
     """
     installed = resolve_dependencies(target)
     # The first round fetches every package that is known to be needed, including those that are installed here.
