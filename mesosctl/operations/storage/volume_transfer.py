@@ -1,16 +1,17 @@
-"""Implements `mesosctl volume export` and `volume import`: one persistent volume to a tar file, and back.
+"""Implements `mesosctl volume export` and `volume import`, which copy one persistent volume to or from a tar file.
 
-Marathon calls an app instance with persistent volumes a "resident". While its volume is read or replaced ("filled"),
-the instance is kept stopped ("held").
+Marathon calls an app instance with persistent volumes a "resident". The instance is kept stopped ("held") while its
+volume is read, or is overwritten with imported data ("filled").
 
 Two kinds of volumes need special treatment:
 
 - Agents keep deleted and overwritten volumes for a while in their "trash". Such a volume is an "entry" of the trash,
   and can still be exported. `StoredVolume.entry` is its id in the trash, and is "" for a live volume.
-- An "orphan" is a volume that Marathon reserved under a former framework id. No instance can use an orphan any more,
-  even if Marathon still lists the orphan as the instance's volume.
+- Marathon is registered with Mesos under a framework id. If that id changes, the volumes that were reserved under the
+  former id become "orphans". No instance can use an orphan, even if Marathon still lists it as the instance's volume.
 
-`VolumeUsers` is a snapshot of Marathon's residents, and of each agent's volumes and trash (its "holdings").
+Planning starts from `VolumeUsers`. That is a snapshot of Marathon's residents, and of each agent's volumes and trash
+(the agent's "holdings"). Its field `obstacle` has the error if Marathon could not list its residents.
 """
 
 from __future__ import annotations
@@ -121,7 +122,10 @@ class Transferred(Outcome):
     volume: StoredVolume
     file: FileSummary
     disarmed: int = 0
-    """The number of device files that an import deleted, plus the number of files that lost a set-ID bit."""
+    """The number of dangerous files that an import has made harmless.
+
+    Device files are deleted, and set-user-ID and set-group-ID bits are cleared.
+    """
     pauses: Sequence[Pause] = ()
     """The instances that an export has stopped."""
 
@@ -139,11 +143,13 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     stops: bool = True
     copies_locally: bool = True
     meter: Meter = show_no_progress
+    """A context manager that shows the progress of the transfer."""
     action = "volume export"
     when_interrupted = READING_INTERRUPTED
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        # No host needs to be locked, because Marathon lets only one client hold an instance.
+        # The runner locks the hosts that are returned here. No lock is needed, because Marathon lets only one client
+        # hold an instance.
         return ()
 
     def plan(self, context: ClusterReader) -> ExportPlan:
@@ -179,8 +185,8 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
             ):
                 return volume_file.write(stream, count_bytes(chunks, on_progress))
 
-        # The host deletes its local copy if its disk fills up. The export then has to begin again, which a pipe does
-        # not allow.
+        # The host deletes its temporary copy of the volume if its disk fills up. The export then has to begin again.
+        # That is possible only when writing to a file, because data that went into a pipe cannot be taken back.
         file = reader.retry_on_lost_copy(write) if self.target.is_file else write()
         reader.await_return(done=f"{self.target.name} is complete")
         return Transferred(volume=volume, file=file, pauses=reader.pauses)
@@ -315,9 +321,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def _plan_existing(self, volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import that overwrites an existing volume."""
         set_aside_path = locate_previous_contents(context.cluster, volume)
-        # An old release of mesosctl's own Mesos cannot fill volumes. Such a release is recognized by three signs
-        # together. Marathon does not list residents, and the agent does not report the volume's disk. And the old
-        # contents would go to a trash, which rules out Apache Mesos.
+        # Refuse if the agent runs an old release of mesosctl's own Mesos, which cannot fill volumes. With such a
+        # release, Marathon cannot list residents, and the agent does not report the volume's disk. Apache Mesos looks
+        # the same, but has no trash, and therefore has a `set_aside_path` for the old contents.
         if volume_users.obstacle and not volume.disk and not set_aside_path:
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=volume_users.obstacle.fix)
 
@@ -353,7 +359,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         context.events.say(f"Creating a volume for {app}")
         with context.apis() as apis:
             residents = Residents(apis.marathon, WAIT_SECONDS)
-            # Remove the old instance first, or it would count against the app's constraints.
+            # Remove the instance that still refers to the orphan first. Otherwise a placement constraint such as "one
+            # instance per host" could block the new instance.
             if plan.stranded and plan.stranded.site:
                 context.record_change(f"{plan.stranded.id} removed")
                 residents.give_up(plan.stranded.id, plan.stranded.site.host)
@@ -426,8 +433,8 @@ def _fetch_resident_definition(app: str, context: ClusterReader) -> Spec:
 def _require_instance_for_volume(volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> None:
     """Raise RefusedError if no instance would use the data that is imported into this volume.
 
-    That is the case if the cluster's Marathon created the volume, but no longer assigns it to any instance. The error
-    is also raised if the master or Marathon does not answer, because the volume might then be an orphan.
+    That is the case if the cluster's Marathon created the volume, but no longer assigns the volume to any instance. The
+    error is also raised if the master or Marathon does not answer, because the volume might then be an orphan.
     """
     if volume_users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"

@@ -86,13 +86,13 @@ class VolumeUsers:
         return volume.id in (self.orphans or ())
 
     def without_leftovers(self) -> list[StoredVolume]:
-        """Return the result of `list_valid_volumes`, but leave out the orphans that have no instance."""
+        """Return the valid volumes, except for the "leftovers": the orphans that Marathon assigns to no instance."""
         return [
             volume for volume in self.list_valid_volumes() if not self.is_orphaned(volume) or self.find_owner(volume)
         ]
 
     def list_valid_volumes(self) -> list[StoredVolume]:
-        """Return the agents' volumes, except those of spare sites, which are incomplete or out of date."""
+        """Return the agents' volumes, except for the volumes of spare sites, which are incomplete or out of date."""
         spares = self.list_spare_volumes()
         return [volume for agent in self.holdings for volume in agent.volumes if volume not in spares]
 
@@ -105,8 +105,8 @@ class VolumeUsers:
         """Return the instance to stop before a volume is read or replaced.
 
         Returns None if the volume has no instance and is unused. Raises RefusedError if another command holds the
-        instance. It also raises if the volume is used by a task that Marathon cannot stop. `otherwise` is an extra line
-        of advice for these errors, such as `NO_STOP`.
+        instance, or if the volume is used by a task that Marathon cannot stop. `otherwise` is an extra line of advice
+        for these errors, such as `NO_STOP`.
         """
         if resident := self.find_owner(volume):
             if resident.held_for:
@@ -141,8 +141,8 @@ class VolumeUsers:
     def is_in_use(self, volume: StoredVolume) -> bool:
         """Return whether a task may be using the volume.
 
-        Some agents do not report which tasks use a volume. They can be recognized because they do not report the
-        volume's `disk` either. On such an agent, any task of the volume's app counts.
+        An agent that reports the volume's `disk` also reports which tasks use the volume. Other agents report neither.
+        On those agents, the volume counts as used if any task of its app is running there.
         """
         if volume.disk:
             return bool(volume.used_by)
@@ -157,7 +157,8 @@ class InstanceNotBack(MesosctlError):
 class Pauses:
     """Stops instances temporarily. Each instance returns to its previous state, even if this process is killed.
 
-    Only one instance is down at a time, even across apps, because different apps may be members of one database.
+    Only one instance is down at a time, even across apps. Several apps may be the replicas of one database, and
+    stopping two of them could take the database down.
     """
 
     def __init__(self, context: ClusterWriter) -> None:

@@ -3,12 +3,12 @@
 When a persistent volume is destroyed, an agent of mesosctl's own Mesos keeps the data for a while, as an *entry* of its
 *trash*. An entry can be restored into an existing volume on the same disk.
 
-An entry can also be restored into a volume that does not exist yet. For that, the entry gets a *claim*, which is a
-prefix of persistence ids. When the agent next creates a volume on that disk whose id has this prefix, the volume starts
-with the entry's data.
+An entry can also be restored into a volume that does not exist yet. For that, the entry gets a *claim*: the beginning
+of the future volume's persistence id, which is Mesos' id of a volume. The agent compares each new volume on that disk
+with the claim. The first volume that matches starts with the entry's data.
 
-An agent's `Holdings` list its live volumes and its trash, both as `StoredVolume`. For an entry, `entry.entry` is its id
-in the trash, and `entry.id` is the persistence id of the destroyed volume.
+An agent's `Holdings` list its live volumes and its trash entries. Both are `StoredVolume` objects. In a trash entry,
+the field `entry` is the id in the trash, and the field `id` is the persistence id of the destroyed volume.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class VolumeRestoration(Plan):
     app: str = ""
     """The app or pod that gets the data, or "" if the volume belongs to a framework other than Marathon."""
     unclaimed: Sequence[StoredVolume] = ()
-    """Other entries on the same disk that have the same claim now. They will lose the claim to this entry."""
+    """The entries that will lose their claim, because they are on the same disk as `entry` and have the same claim."""
 
 
 @dataclass(kw_only=True)
@@ -61,7 +61,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     action = "volume restore"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        # No host needs to be locked, because the agent checks and changes a volume in one step.
+        # The runner locks the hosts that are returned here. No lock is needed, because the agent checks and changes a
+        # volume in one step.
         return ()
 
     def plan(self, context: ClusterReader) -> VolumeRestoration:
@@ -114,7 +115,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         """Plan to give the entry's data to a volume that will be created later.
 
         Marathon's persistence ids have the form `APP#NAME#UUID`, with a new UUID for each volume. So the claim is the
-        prefix `APP#NAME#`. Other frameworks are expected to use the same id again, so their claim is the whole id.
+        prefix `APP#NAME#`. Another framework is expected to create its volume with the same id again, so the claim is
+        then the whole id.
         """
         # A name with `#` is a persistence id, not an app.
         if entry.app and app and "#" not in app:

@@ -38,7 +38,7 @@ class RollbackPlan(Plan):
     former: upgrade.Former
     """The information about the previous version that the hosts have kept since the upgrade."""
     hosts: Sequence[Host] = ()
-    """The hosts to roll back: those that were upgraded, and those that did not answer."""
+    """The hosts to roll back: the upgraded hosts, and the hosts that did not answer and so may have been upgraded."""
     before: Mapping[str, HostStatus] = field(default_factory=dict)
     """The status of each host that answered, before the rollback."""
     losses: Sequence[str] = ()
@@ -84,8 +84,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         )
 
     def impact(self, plan: RollbackPlan, context: ClusterReader) -> Impact:
-        # `ends` lists the roles that no host will have after the rollback. `lacks` contains these roles. Its other
-        # names do no harm, because they match no role.
+        # `ends` expects the roles that no host will have after the rollback. `lacks` contains these roles, and also the
+        # names of features. The features do no harm, because they match no role.
         return Impact(interrupted=plan.named, ends=plan.former.lacks)
 
     def apply(self, plan: RollbackPlan, context: ClusterWriter) -> Outcome:
@@ -113,7 +113,7 @@ def _build_steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str
 
 
 def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
-    """Return warnings about the apps, pods and jobs that use a lost feature, and the ids of all of them."""
+    """Return warnings about the apps, pods and jobs that use a lost feature, together with their ids."""
     cluster = context.cluster
     if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
         return [], set()
@@ -139,7 +139,8 @@ def _warn_of_unfinished_volume_changes(context: ClusterReader, lacks: Collection
             # Residents are the instances that have persistent volumes.
             residents = Residents(apis.marathon).list()
     except ResidentsUnsupported:
-        # This Marathon is too old for the request, so an interrupted rollback has already reverted it.
+        # This Marathon is too old to know the request. An earlier, interrupted rollback must have downgraded Marathon
+        # already, so it is too late to warn.
         return []
     except MesosctlError as error:
         return [f"cannot check whether volumes are being moved, filled or enlarged: {error.what}"]
@@ -185,10 +186,10 @@ def _warn_of_lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator
 def _warn_of_reverted_credentials(principals: Collection[str]) -> Iterator[str]:
     """Yield a warning that the rollback reverts the credentials of these principals.
 
-    `principals` are the Mesos principals whose credentials have changed since the upgrade.
+    A principal is an account in Mesos. `principals` has the accounts whose credentials have changed since the upgrade.
     """
-    # `AGENT` is the principal that all agents used to share. It does not count, because the upgrade itself has changed
-    # it, by removing it from the masters' file.
+    # In older releases, all agents shared the principal `AGENT`. The upgrade itself removes that principal from the
+    # masters' credentials. The operator has not made that change, so there is no warning about it.
     if names := sorted(set(principals) - {AGENT}):
         yield (
             f"the credentials of {host_list(names, 60)} have changed since the upgrade, and will be as before: "
@@ -239,9 +240,10 @@ def _warn_of_lost_protections(cluster: Cluster) -> Iterator[str]:
 
 
 def _warn_of_ignored_keys(in_use: Mapping[str, object]) -> Iterator[str]:
-    """Yield one warning that lists those keys of `in_use` that have a value. Yield nothing if there are none.
+    """Yield one warning that lists the inventory keys that are set, but that the previous version will ignore.
 
-    `in_use` maps keys of the inventory to their values.
+    `in_use` maps the ignored keys to their values. A key with an empty or false value is left out. If no key remains,
+    nothing is yielded.
     """
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

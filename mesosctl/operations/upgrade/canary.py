@@ -26,9 +26,7 @@ RECOVERY_SECONDS = 180
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CanaryFailure:
-    """The state of the cluster after the upgrade has failed on the canaries, and mesosctl has tried to roll them
-    back.
-    """
+    """The state of the cluster after a failed upgrade of the canaries and the attempt to roll them back."""
 
     canaries: Sequence[str]
     not_restored: Sequence[str]
@@ -58,11 +56,12 @@ def roll_out(
     *,
     implicit: bool = False,
 ) -> Upgraded:
-    """Apply the upgrade's steps to the canaries. If the canaries work afterwards, apply them to all selected hosts.
+    """Apply the upgrade's steps to the canaries. If the canaries work afterwards, apply the steps to all selected
+    hosts.
 
     `before` is each host's status before the upgrade. The canaries are rolled back after a failure, but not after
-    Ctrl-C. If all hosts succeed, the upgrade is marked as complete on each host. With `implicit`, that mark says that
-    `bootstrap` made the upgrade.
+    Ctrl-C. If all hosts succeed, each host records that the upgrade is complete. With `implicit`, the hosts also record
+    that the upgrade was made by `bootstrap`, and not by `upgrade`.
     """
     report = None
     if canaries:
@@ -106,7 +105,7 @@ def merge_canary_report(report: Report, canary_report: Report) -> Report:
 def _check_recovery(
     context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]
 ) -> None:
-    """Wait for the canaries' services to work again. If a service does not, mark its host as failed in the report.
+    """Wait for the canaries' services to work again, and mark a host as failed in `report` if a service stays broken.
 
     Only services that worked before the upgrade count. Nothing is checked if the report has a failure already.
     """

@@ -1,8 +1,9 @@
 """Interprets `mesosctl upgrade --to VERSION`, and checks that the hosts' package repositories have that version.
 
-The option applies to two *parts* of the cluster's software: `mesos` and `zookeeper`. It can choose a version only if
-the part comes from OS packages. Otherwise the version is already fixed: by a tarball or a pinned package in the
-inventory, or because mesosctl installs its own Mesos. `--to` must then agree with the fixed version.
+The option applies to two *parts* of the cluster's software: `mesos` and `zookeeper`. The option can choose a version
+only if the part comes from OS packages. In other cases the version is already fixed. The inventory may specify a
+tarball or a package with a version, and mesosctl's own Mesos always has the version of mesosctl. `--to` must then agree
+with the fixed version.
 """
 
 from __future__ import annotations
@@ -135,9 +136,7 @@ def collect_warnings(packages: Versions) -> dict[str, list[str]]:
 
 
 def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
-    """Raise RefusedError unless the requested version is available on every host that installs this part as a
-    package.
-    """
+    """Raise RefusedError unless the requested version is available on every host that gets this part as a package."""
     part_packages = {
         name: [package for package in host.versions if _part_of_package(package) == part]
         for name, host in packages.items()

@@ -46,7 +46,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     action = "upgrade"
 
     def preconditions(self) -> Sequence[Precondition]:
-        # ZooKeeper and the masters must keep their quorum while one of their members restarts.
+        # ZooKeeper and the masters must keep their quorum while a server restarts. So the quorum must be able to spare
+        # one server.
         return [require_spare_voter]
 
     def plan(self, context: ClusterReader) -> UpgradePlan:
@@ -67,6 +68,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
 
         hosts_to_upgrade = set() if report.interrupted else _find_hosts_to_upgrade(report)
         finalizes_earlier = False
+        # `former_version` is set on a host that still keeps the files of an earlier upgrade's previous version.
         if hosts_to_upgrade and any(host.former_version for host in before.values()):
             with context.open_run() as run:
                 former = upgrade.gather_former_version(run)
@@ -126,8 +128,9 @@ class FinalizePlan(Plan):
 class Finalize(Operation[FinalizePlan, Outcome]):
     """The operation that makes an upgrade final, by deleting the files of the previous version.
 
-    In older releases, all agents shared one credential. This operation makes the masters stop accepting that
-    credential. It also marks the hosts, so that old releases of mesosctl refuse to downgrade them.
+    The operation also takes two steps that would have prevented a rollback. It makes the masters stop accepting the one
+    credential that all agents shared in older releases. And it marks the hosts, so that old releases of mesosctl refuse
+    to downgrade them.
     """
 
     action = "finalize"

@@ -1,11 +1,12 @@
 """Plans the *implicit* upgrade that `mesosctl bootstrap` makes when it installs new versions of the software.
 
-That happens after mesosctl itself was updated, or a tarball in the inventory was changed. Like `mesosctl upgrade`, an
-implicit upgrade keeps the previous version for a rollback, and is tried on a few *canary* hosts first. But an implicit
-upgrade is never refused. If canaries cannot be used, it reports why, and upgrades all hosts without them.
+`bootstrap` installs new versions after mesosctl itself was updated, or after a tarball in the inventory was changed.
+Like `mesosctl upgrade`, an implicit upgrade keeps the previous version for a rollback, and is tried on a few *canary*
+hosts first. But an implicit upgrade is never refused. If canaries cannot be used, the plan gives the reason, and all
+hosts are upgraded in one run.
 
-A *release* is an unpacked archive that services run from. Each host reports the path and the checksum of its releases,
-in `facts.releases`.
+In this module, a *release* is an unpacked archive that services run from. The facts that are gathered from each host
+have the path and the checksum of its releases.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ RESOURCE_BY_RELEASE_PATH = {
     MARATHON_RELEASE: f"link {MARATHON_RELEASE}",
     ZOOKEEPER: f"archive {ZOOKEEPER}",
 }
-"""The paths of the releases. Each maps to the name that a dry run reports when it would replace that release."""
+"""The paths of the releases. Each path maps to the name under which a dry run lists the replacement of that release."""
 SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_http_frameworks")
 """Flags of masters and agents that other hosts must agree with."""
 
@@ -82,7 +83,7 @@ def may_be_due(context: ClusterReader) -> bool:
     if not installed or context.source:
         return bool(installed)
 
-    # Imported late, because it would take a sixth of the start-up time of most commands.
+    # Imported late, because the import would take a sixth of the start-up time of most commands.
     from mesosctl.distribution import bundled
 
     try:
@@ -173,13 +174,15 @@ def _changes_shared_settings(context: ClusterReader, host: Host, pending: set[tu
     shared_files: tuple[str, ...] = ("zk", "masters", *security.READ_BY)
     programs = filter(None, (installed.master, installed.agent))
     if logins.are_used(cluster) and any("logins" not in program.flags for program in programs):
-        # The host still uses the credential that older releases shared among all agents, and this upgrade gives each
-        # agent its own. That changes most of the shared files, but only by removing entries. The host still works with
-        # hosts that are not upgraded, so only these two files count.
+        # In older versions of mesosctl, all agents shared one credential. This host still uses it, and the upgrade
+        # gives each agent its own credential. That switch changes most of `shared_files`, but only by removing entries,
+        # so the host still works with hosts that are not upgraded. Only a change of these two files would be a real
+        # conflict.
         shared_files = ("masters", "ca.pem")
     if any((host.name, f"file {directory}/{name}") in pending for name in shared_files):
         return True
 
+    # Compare the flags that the master and the agent have now with the flags that the inventory calls for.
     for installed_program, declared_flags in ((installed.master, master_flags), (installed.agent, agent_flags)):
         if installed_program and any(
             installed_program.flags.get(flag) != declared_flags(cluster, host).get(flag) for flag in SHARED_FLAGS

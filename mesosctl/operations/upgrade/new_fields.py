@@ -1,8 +1,11 @@
 """Finds the apps, pods and jobs that would be harmed by a rollback to the Marathon of an earlier mesosctl release.
 
-`mesosctl rollback` lists them in its plan. Throughout, `lacks` is the set of features that the previous release is
-missing. The features' names, such as "fields" or "jobs", are listed in `mesosctl/shared/features.txt`. One such feature
-can cover several things that a definition may use. `_FEATURES` has an entry for each of these things.
+`mesosctl rollback` lists these apps, pods and jobs in its plan. Each release declares what it supports as a list of
+names, such as "fields" or "jobs" (see `mesosctl/shared/features.txt`). Throughout, `lacks` is the set of names that the
+previous release is missing.
+
+One name can cover several features of a definition. For example, "fields" covers both `resourceLimits` and `secrets`.
+`_FEATURES` has an entry for each such feature.
 """
 
 from __future__ import annotations
@@ -21,9 +24,9 @@ class _Feature(NamedTuple):
     """Something that a definition can use, and that earlier releases do not support."""
 
     came_with: str
-    """The feature in `mesosctl/shared/features.txt` that introduced this thing."""
+    """The name in `mesosctl/shared/features.txt` that a release must have to support this feature."""
     loss: str
-    """What a release without that feature does. The text continues a sentence that begins with "the previous
+    """What a release without this feature does. The text continues a sentence that begins with "the previous
     version".
     """
 
@@ -57,17 +60,15 @@ class AffectedApps(NamedTuple):
 
 
 def could_lose(lacks: Collection[str]) -> bool:
-    """Return whether any missing feature can affect definitions. If not, there is no need to fetch them from
-    Marathon.
-    """
+    """Return whether the rollback could affect any definition. If not, the caller need not fetch the definitions."""
     return any(feature.came_with in lacks for feature in _FEATURES.values())
 
 
 def find_affected_apps(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[AffectedApps]:
-    """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
+    """Return the apps, pods and jobs that would be affected, grouped by the unsupported feature that they use.
 
     `listing` has Marathon's definitions. `keeps_names` says whether the cluster still serves DNS names after the
-    rollback. If it does, an id that is too long for a DNS label counts too, because the previous release shortens such
+    rollback. In that case an id that is too long for a DNS label counts too, because the previous release shortens such
     an id differently.
     """
     ids_by_feature: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
@@ -105,7 +106,7 @@ def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str
 
 
 def _detect_features(spec: Json) -> Iterator[str]:
-    """Yield the keys of `_FEATURES` for the things that an app's or pod's definition uses."""
+    """Yield the key in `_FEATURES` of each feature that an app's or pod's definition uses."""
     if any(part.get("resourceLimits") for part in (spec, *spec.get("containers", ()))):
         yield "limits"
 
