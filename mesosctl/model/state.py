@@ -1,8 +1,12 @@
 """The paths of the files that mesosctl keeps about a cluster on the control machine, where mesosctl runs.
 
-Each cluster has one *state folder* in the user's state directory, with its keys, secrets, caches and audit log. The
-folder is named after the cluster. If several clusters have the same name, the later ones get the folders NAME+2, NAME+3
-and so on. `mesosctl state export` and `state import` copy a folder's files to another control machine.
+Each cluster has one *state folder* in the user's state directory. The folder has the cluster's keys, secrets, caches
+and audit log, and is named after the cluster. If several clusters have the same name, the later clusters get the
+folders NAME+2, NAME+3 and so on. `mesosctl state export` and `state import` copy a folder's files to another control
+machine.
+
+An *inventory* is the YAML file in which the operator describes a cluster. The *servers* are the hosts that run
+ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
@@ -46,19 +50,23 @@ class ClusterState:
 
     @property
     def format(self) -> Path:
-        """The version number of the folder's layout. Only a later release that changes the layout writes this file."""
+        """The version number of the folder's layout.
+
+        This release of mesosctl never writes the file. It is reserved for a future release that changes the layout.
+        """
         return self.folder / "format"
 
     @property
     def record(self) -> Path:
-        """This machine's copy of the cluster record, in which the cluster's servers store their list of hosts and
-        more.
+        """This machine's copy of the cluster record.
+
+        The record is stored on the servers. It lists the cluster's hosts, and the history of changes to that list.
         """
         return self.folder / "record.json"
 
     @property
     def machine(self) -> Path:
-        """A random token for this machine. It marks this machine's changes in the cluster record's history.
+        """A random token that identifies this machine as the author of changes in the cluster record.
 
         Like all hidden files in the folder, this file is not exported.
         """
@@ -71,7 +79,7 @@ class ClusterState:
 
     @property
     def imported(self) -> Path:
-        """The path of the inventory that `mesosctl state import` has filled this folder for.
+        """A marker that `mesosctl state import` leaves in the folder. It contains the path of the cluster's inventory.
 
         The file is deleted when mesosctl next contacts the cluster.
         """
@@ -84,9 +92,10 @@ class ClusterState:
 
     @property
     def members(self) -> Path:
-        """The routes to the cluster's servers (see `format_route`), one on each line.
+        """The addresses of the cluster's servers, one on each line, as written by `format_route`.
 
-        The file tells clusters apart. It exists only if several clusters have this name, or if mesosctl chose the name.
+        mesosctl uses this file to find out which of several folders belongs to a cluster. The file exists only if
+        several clusters have the same name, or if mesosctl chose the name.
         """
         return self.folder / "members"
 
@@ -94,7 +103,7 @@ class ClusterState:
     def learned(self) -> Path:
         """What the last command found out about the hosts, such as their addresses, as JSON.
 
-        It serves the commands that do not examine the hosts themselves.
+        Commands that do not examine the hosts read this file instead.
         """
         return self.folder / "learned.json"
 
@@ -143,7 +152,7 @@ class ClusterState:
 
     @property
     def users(self) -> Path:
-        """The users of `mesosctl user`, with the hashes of their passwords, as JSON."""
+        """The accounts that were created with `mesosctl user`, and the hashes of their passwords, as JSON."""
         return self.folder / "users.json"
 
     @property
@@ -162,17 +171,17 @@ class ClusterState:
         return self.folder / "audit.jsonl"
 
     def drain(self, host: str) -> Path:
-        """Return the JSON file that lists the apps which were scaled up in order to drain this host.
+        """Return the JSON file that lists the apps that were scaled up in order to move their tasks off this host.
 
         The file is kept until the apps are scaled back.
         """
         return self.folder / f"drain-{host}.json"
 
     def departure_marker(self, host: str) -> Path:
-        """Return the file that marks a host as leaving.
+        """Return the file that marks a host as leaving the cluster.
 
-        It exists from the moment that `mesosctl remove` or `mesosctl replace` edits the inventory until the host has
-        left.
+        `mesosctl remove` and `mesosctl replace` create the file when they edit the inventory. The file is deleted once
+        the host has left.
         """
         return self.folder / f".leaving-{host}"
 
@@ -182,14 +191,18 @@ class ClusterState:
 
 
 def list_folders_named(name: str) -> list[ClusterState]:
-    """Return the state folders of all clusters with this name. The first is always NAME, even if it does not exist."""
+    """Return the state folders of all clusters with this name.
+
+    The folder without a suffix such as `+2` always comes first, even if it does not exist.
+    """
     return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]
 
 
 def format_route(address: str, ssh_address: str | None, jump: str | None) -> str:
-    """Return a host's route: its address and the way to reach it, such as "10.0.0.1 via bastion".
+    """Return a host's address together with the way that SSH reaches the host, such as "10.0.0.1 via bastion".
 
-    The address alone does not identify a host, because two networks may use the same addresses.
+    `ssh_address` is a separate address for SSH, and `jump` is a bastion host. Both are included because the address
+    alone does not identify a host: two networks may use the same addresses.
     """
     return " via ".join(filter(None, (address, ssh_address, jump)))
 

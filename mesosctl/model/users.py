@@ -1,8 +1,8 @@
 """The list of users (people and CI jobs) that may log in to a cluster with `secure: true`, and its JSON format.
 
-Every host has a copy of the list, and so does every machine that runs mesosctl. Each change to a user raises that
-user's revision, and a removed user stays in the list without a password hash. This allows any copies to be merged: an
-old copy neither drops a new user nor brings back a removed one.
+Every host has a copy of the list, and so does every machine that runs mesosctl. Two rules make it safe to merge copies
+of different ages. Each change to a user increases that user's revision number. And a removed user stays in the list,
+without a password hash. So an old copy can neither drop a new user nor bring back a removed user.
 """
 
 from __future__ import annotations
@@ -46,7 +46,8 @@ Users = tuple[UserRecord, ...]
 def merge_users(*copies: Iterable[UserRecord]) -> Users:
     """Return the latest revision of each user in these copies, sorted by name.
 
-    If two machines made different changes with the same revision number, a removal wins.
+    Two machines may have made different changes with the same revision number. Then a removal wins, and otherwise the
+    later change wins.
     """
     ranked = sorted(
         {user for copy in copies for user in copy},
@@ -58,7 +59,7 @@ def merge_users(*copies: Iterable[UserRecord]) -> Users:
 
 def format_users(users: Users) -> str:
     """Return the users as a single line of JSON."""
-    # Imported late, because `mesosctl validate` does not need it.
+    # Imported late to save startup time in commands that need no JSON, such as `mesosctl validate`.
     import json
 
     return json.dumps({"users": [asdict(user) for user in users]}) + "\n"

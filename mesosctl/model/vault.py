@@ -29,10 +29,10 @@ METRICS = "mesosctl-metrics"
 NAMES = "mesosctl-names"
 """The principal with which the agents' hosts read the DNS names of apps."""
 SEED = "seed"
-"""The key in `Generation.passwords` for the secret from which further passwords are derived.
+"""The key under which `Generation.passwords` may store the *seed*, from which further passwords are derived.
 
-Normally that secret is itself derived from the CA's private key, and is not stored. It is stored only in a generation
-that was recovered from the hosts, because the CA's key is then lost.
+Normally the seed is computed from the CA's private key, and is not stored. But if the vault was lost and has been
+recovered from the hosts, that key is gone. Only such a recovered generation stores its seed.
 """
 
 OBTAIN_SECRETS_ADVICE = (
@@ -122,22 +122,27 @@ class Generation:
     made: float
     """When the generation was created, in seconds since the epoch."""
     authority: Identity = field(repr=False)
-    """The CA. If the generation was recovered from the hosts, the private key is "", because hosts never get that
-    key.
+    """The CA's certificate and private key.
+
+    Hosts never get the private key, so the key is "" in a generation that was recovered from the hosts.
     """
     passwords: Mapping[str, str] = field(repr=False, hash=False)
     """The password of each principal."""
     zookeeper: str = field(repr=False)
-    """The password with which Mesos and Marathon log in to ZooKeeper. It also determines who owns their znodes."""
+    """The password with which Mesos and Marathon log in to ZooKeeper.
+
+    The znodes that they create belong to the login with this password.
+    """
 
     @property
     def seed(self) -> str:
         """The secret from which the passwords of agents and Prometheus are derived. It is never sent to an agent.
 
-        Deriving those passwords has two advantages. Every operator's machine computes the same passwords. And they need
-        not be stored in the vault's file, where an earlier release of mesosctl would drop them when it rewrites the
-        file.
+        Deriving the passwords has two advantages over storing them. Every operator's machine computes the same
+        passwords. And an earlier release of mesosctl cannot lose them: such a release would drop the unknown passwords
+        whenever it rewrites the vault's file.
         """
+        # Without a stored seed, use the CA's private key. If that key is lost too, use Marathon's password.
         return self.passwords.get(SEED) or _derive_secret(self.authority.key or self.passwords[MARATHON], SEED)
 
 
@@ -151,18 +156,19 @@ class Revocation(NamedTuple):
     # The type is not just `float`, because JSON writes 0 and 0.0 differently. This value ends up in files on the
     # masters, and those files must be identical whichever machine writes them.
     exposed: int | float
-    """The creation time of the newest generation whose server secrets the host may know, or 0 if it never was a server.
+    """Shows which server secrets the host may still know. It is 0 if the host never was a server.
 
-    That is `Generation.made` of the newest generation at the time when the host left.
+    Otherwise it is the creation time (`Generation.made`) of the generation that was newest when the host left. The host
+    may know the secrets of that generation and of older generations.
     """
 
 
 def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
     """Merge lists of revocations, keeping the order in which they first appear.
 
-    Two revocations are combined if they describe the same departure of a host. That is the case if they have the same
-    host, and either share a certificate or both have no certificates. A departure must count only once, because the
-    number of a host name's revocations goes into its passwords (see `Vault.derive_passwords`).
+    Several lists may record that the same host has left. Two revocations are combined if they name the same host, and
+    either share a certificate or both have no certificates. Duplicates must not remain, because
+    `Vault.derive_passwords` counts how often a host name has been revoked. A wrong count would give wrong passwords.
     """
     merged: list[Revocation] = []
     index_by_key: dict[tuple[str, str], int] = {}
@@ -225,14 +231,14 @@ class Vault:
 
     generations: tuple[Generation, ...]
     hosts: Mapping[str, HostCertificate] = field(hash=False)
-    """The hosts' certificates. Each key is called the certificate's *holder*.
+    """The hosts' certificates. Each key of this mapping is called the certificate's *holder*.
 
-    For a server, the holder is the host's name, such as `m1`. For a host with only an agent it is `agent@a1`, and for
-    an ingress' certificate `ingress@m1`.
+    A server's holder is the host's name, such as `m1`. A host with only an agent has a holder such as `agent@a1`. An
+    ingress has a holder such as `ingress@m1`.
 
-    A host that has both `NAME` and `agent@NAME` was once a server, and is now only an agent. Both certificates are kept
-    until the next rotation. Until then the host may know the servers' secrets, and a rollback needs the former
-    certificate.
+    If both `m1` and `agent@m1` are present, the host was once a server and is now only an agent. The server certificate
+    is kept until the next rotation, for two reasons. Its presence shows that the host may still know the servers'
+    secrets. And a rollback would need that certificate.
     """
     keystore: str = field(repr=False)
     """The password of Marathon's keystores."""
@@ -264,9 +270,9 @@ class Vault:
     def derive_passwords(self, principal: str) -> tuple[str, ...]:
         """Return a principal's password in each generation, beginning with the generation in use.
 
-        The principal is a service's, such as `METRICS`, or belongs to one host's agent or ingress. A host's passwords
-        also depend on how many hosts with the same name have been revoked. So a new host that takes the name of a
-        removed host gets different passwords.
+        The principal belongs either to a service, such as `METRICS`, or to one host's agent or ingress. A host's
+        passwords also depend on how many hosts with the same name have been revoked. So a new host that takes the name
+        of a removed host gets different passwords.
         """
         predecessors = sum(
             principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
@@ -281,6 +287,8 @@ class Vault:
         """
         oldest = min(generation.made for generation in self.generations)
         holders = self.holders
+        # A host that holds both `NAME` and `agent@NAME` was once a server. A removed server counts only if it may know
+        # a generation that is still in the vault.
         former_servers = [name for name in holders if agent_principal(name) in holders]
         removed_servers = [revocation.host for revocation in self.revoked if revocation.exposed >= oldest]
         return tuple(dict.fromkeys((*former_servers, *removed_servers)))
@@ -296,9 +304,9 @@ class Vault:
 
     @property
     def signer(self) -> Identity | None:
-        """The CA that signs new certificates, or None if this machine has no CA's private key.
+        """The CA that signs new certificates, or None if this machine has the private key of neither candidate.
 
-        It is the CA in use, or the newest CA if the key of the CA in use is lost.
+        The first candidate is the CA in use. If its key is lost, the newest CA signs instead.
         """
         candidates = (self.generations[0].authority, self.newest.authority)
         return next((authority for authority in candidates if authority.key), None)

@@ -1,7 +1,9 @@
 """The inventory's section `zookeeper`, which configures the ZooKeeper ensemble.
 
-Each field made with `setting(default, kind, description)` or `inventory_key` is a key of the inventory. This module
-only declares the keys. `tasks/zookeeper/` installs and configures the servers from them.
+The inventory is the YAML file in which the operator describes a cluster. Each field that is made with `setting(default,
+kind, description)` or `inventory_key` is a key of that file. `kind` says which values are valid. `common=True` marks a
+key that most operators need. This module only declares the keys. The package `tasks/zookeeper/` installs and configures
+the servers.
 """
 
 from __future__ import annotations
@@ -107,9 +109,13 @@ class Zookeeper:
 
     # The remaining fields are not keys of the inventory. They describe a change that is in progress.
     other_logins: tuple[Credentials, ...] = ()
-    """While ZooKeeper's password is being replaced, the credentials that are not in use but must also keep working.
+    """Further credentials that must work while ZooKeeper's password is being replaced.
 
-    The znodes of Mesos and Marathon give access to these credentials too.
+    During that change, some programs use the old password and others use the new password. So the znodes of Mesos and
+    Marathon give access to both `credentials` and these credentials.
     """
     tls_phase: TlsPhase | None = None
-    """The phase to configure during a switch to or from TLS. With None, the final phase follows from the inventory."""
+    """The phase to configure during a switch to or from TLS.
+
+    If it is None, the servers get the final phase, which depends on whether the inventory asks for TLS.
+    """

@@ -1,12 +1,13 @@
 """The interface of an *operation*, which is one command's change to a cluster, such as `bootstrap` or `remove`.
 
-An operation makes a `Plan`, and later applies it. The *runner* (`runner.perform`) drives every operation. It locks the
-hosts, gathers what they report about themselves (the *survey*), runs the safety checks, and asks the operator to
-confirm the plan. The operation reaches the cluster through a *context*, which also says which hosts are selected.
+An operation makes a `Plan`, and later applies that plan. The *runner* (`runner.perform`) drives every operation. The
+runner locks the hosts, gathers what they report about themselves (the *survey*), runs the safety checks, and asks the
+operator to confirm the plan. The operation reaches the cluster through a *context*, which also says which hosts are
+selected.
 
 Most changes consist of *steps*. A step is one stage of an installation, such as `configure`, together with the files,
-packages and services that each host must have after that stage. `StepsOperation` is a ready-made operation that only
-applies steps.
+packages and services that each host must have after that stage. A *run* applies a list of steps to a set of hosts.
+`StepsOperation` is a ready-made operation that makes a single run.
 """
 
 from __future__ import annotations
@@ -108,20 +109,21 @@ class Impact:
     """
 
     applies: Cluster | None = None
-    """The cluster that the operation will configure the selected hosts for, or None if it configures no host.
+    """The desired state of the cluster that the selected hosts will be configured for, or None if no host is
+    configured.
 
-    If this cluster lacks something that apps use, the operator has to accept that explicitly.
+    That state may lack a feature that running apps use. The operator then has to accept the loss explicitly.
     """
     stages: Collection[str] | None = None
-    """The names of the stages that will be applied for that cluster, or None for all stages."""
+    """The names of the stages that will be applied, or None for all stages."""
     leaving: Collection[str] = ()
-    """The hosts that will leave the cluster. Any hosts that replace them are in `applies`."""
+    """The hosts that will leave the cluster. Their replacements, if any, are hosts of the cluster in `applies`."""
     ends: Collection[str] = ()
-    """The roles that no host will have afterwards. The plan tells the operator so."""
+    """The roles, such as `ingress`, that no host will have afterwards. The plan tells the operator so."""
     interrupted: Collection[str] = ()
     """The apps and pods that will stop or lose instances. The plan tells the operator so."""
     replaces_ca: bool = False
-    """Whether servers get certificates from a new CA, which their present clients do not trust."""
+    """Whether servers get certificates from a new CA that their present clients do not trust."""
     checks_apps_afterwards: bool = True
     """Whether Marathon is asked afterwards if the apps still work.
 
@@ -146,16 +148,17 @@ class Operation(ABC, Generic[P, R]):
     action: str
     """The operation's name in locks, reports and the audit log."""
     may_shrink = False
-    """Whether the operation accepts an inventory that lists only one server of a larger cluster.
+    """Whether the inventory may list a single server although that server belongs to a cluster of several servers.
 
-    Otherwise such an inventory is refused, because the server probably belongs to another cluster.
+    Normally such an inventory is refused, because the operator has probably listed a server of another cluster.
     """
     shows_left_out = False
-    """Whether the operator is told which default settings are not applied because the cluster cannot support them."""
+    """Whether to tell the operator about default settings that are skipped because this cluster cannot support them."""
     works_without_vault = False
-    """Whether the operation can run although this machine lacks a secured cluster's current certificates and passwords.
+    """Whether the operation can run without the "vault", this machine's copy of the current certificates and passwords.
 
-    The operator must still agree to that, so the operation's command must have the option `--accept`.
+    The operator must still agree to go on without the vault. So the operation's command must have the option
+    `--accept`, which overrides a safety check.
     """
     tries_proxy = False
     """Whether the operation's `check` tests the proxy.
@@ -163,11 +166,14 @@ class Operation(ABC, Generic[P, R]):
     If not, the runner tests the proxy whenever a host's proxy settings would change.
     """
     accepts_with = "bootstrap"
-    """The command that a failed safety check suggests for `--accept`, or "" if the operator cannot override the
-    checks.
+    """The command that error messages suggest for overriding a failed safety check, as in `bootstrap --accept ID`.
+
+    It is "" if the operator cannot override the checks.
     """
     accepts: Sequence[str] = ()
-    """The ids of safety checks that must not stop this operation, because they forbid the very thing that it is for."""
+    """The ids of the safety checks that this operation ignores, because they would forbid the operation's very
+    purpose.
+    """
     when_interrupted = ""
     """The message after Ctrl-C, for an operation that cannot be resumed."""
 
@@ -202,9 +208,9 @@ class Operation(ABC, Generic[P, R]):
         """
 
     def preview(self, plan: P, context: ClusterReader) -> P:
-        """Return the checked plan with a dry run of its steps.
+        """Return the plan with a dry run of its steps added. This is called after the safety checks have passed.
 
-        A dry run doubles the operation's time, so it is skipped if nobody would read it.
+        A dry run doubles the operation's time, so it is skipped if nobody would read the result.
         """
         lacks_dry_run = plan.steps and not plan.report
         return add_dry_run(plan) if context.shows_preview and lacks_dry_run else plan
@@ -223,10 +229,10 @@ class StepsOperation(Operation[Plan, Outcome]):
     question: str = ""
     revert: bool = False
     known_impact: Impact | None = None
-    """If set, `impact` returns this instead of the default.
+    """If set, the method `impact` returns this value instead of the default.
 
-    That is needed for steps that reuse the names of the usual stages, but do not configure hosts as the inventory
-    declares.
+    The default assumes that a stage such as `configure` sets hosts up as the inventory declares. Set this field if the
+    steps use such a stage name for something else.
     """
 
     def plan(self, context: ClusterReader) -> Plan:
@@ -246,7 +252,10 @@ def plan_steps(context: ClusterReader, steps: Sequence[Step], question: str, *, 
 
 
 def add_dry_run(plan: P) -> P:
-    """Return the plan with a dry run of `changes[0]`. The dry run also decides whether the plan is `pending`."""
+    """Return the plan with a dry run of `changes[0]`.
+
+    The dry run also sets the plan's field `pending`, which says whether there is anything to do.
+    """
     change = plan.changes[0]
     report = change.context.dry_run_steps(change.steps, revert=change.revert, diff=change.context.diff)
 

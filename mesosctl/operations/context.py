@@ -50,7 +50,7 @@ CONTROL_MACHINE = "(control machine)"
 """The audit log lists each change under a host. This name is used for local changes, such as an edited inventory."""
 
 Reader = TypeVar("Reader", bound="ClusterReader")
-"""For a function that returns a writer if it is given one, and otherwise a reader."""
+"""The type for a function that returns the same class that it is given: `ClusterReader` or `ClusterWriter`."""
 AnyRun = TypeVar("AnyRun", bound=Run)
 
 
@@ -84,10 +84,13 @@ class ClusterReader:
     accepted: Accepted = field(default_factory=Accepted)
     """The refusals that do not stop the operation, for example because the operator has passed `--accept`."""
     works_without_vault: bool = False
-    """Whether the operator may agree to go on although this machine lacks a secured cluster's current secrets."""
+    """Whether the operator may agree to go on without the "vault", a secured cluster's current certificates and
+    passwords.
+    """
     makes_ssh_keys: bool = True
-    """Whether a run generates the cluster's SSH keys if necessary. False if the operation has chosen the keys
-    itself.
+    """Whether a run generates the cluster's SSH keys if they are missing.
+
+    It is False if the operation has chosen the keys itself.
     """
     shows_preview: bool = False
     """Whether somebody will read the plan before it is applied."""
@@ -99,7 +102,7 @@ class ClusterReader:
     open_apis: Callable[[Cluster], ClusterApis] = open_apis_over_ssh
     survey: Survey = field(default_factory=Survey)
     opened_bundles: dict[Path, BundleSource] = field(default_factory=dict)
-    """The cache for the property `source`. All copies of this object share the cache."""
+    """The cache of offline bundles for the property `source`. All copies of this object share the cache."""
 
     # Copies for other hosts, or for another state of the cluster
 
@@ -112,14 +115,16 @@ class ClusterReader:
         return replace(self, cluster=cluster, limit=Limit(hosts=cluster.hosts, stages=None))
 
     def with_inventory(self, text: bytes) -> Self:
-        """Return a copy for the cluster that `text`, an edited inventory, declares. The file is not written.
+        """Return a copy for the cluster that `text` declares. The inventory file is not written.
 
-        The new cluster gets the keys and secrets that this machine has now.
+        `text` is an edited version of the inventory, the YAML file that describes the cluster. The new cluster gets the
+        keys and secrets that this machine has now.
         """
         loaded = read_bytes(self._add_cluster_name(text), self.cluster.path)
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
 
+        # Carry over what earlier commands have found out about the hosts, such as their addresses.
         cluster = learned.apply_learned(resolve_cluster(loaded.cluster), self.cluster.origins.learned)
         return self.with_cluster(cluster).with_resolved_cluster()
 
@@ -138,7 +143,7 @@ class ClusterReader:
     def accepting(self, *ids: str) -> Self:
         """Return a copy that ignores the refusals with these ids.
 
-        An operation uses this for the safety checks that forbid the very thing that the operation is for.
+        An operation uses this if a safety check would forbid the very change that the operation exists to make.
         """
         return replace(self, accepted=self.accepted.with_waived(*ids))
 
@@ -151,7 +156,10 @@ class ClusterReader:
 
     @property
     def facts(self) -> Mapping[str, Facts]:
-        """The facts of the hosts that the survey has reached: the selected ones, and the cluster's servers."""
+        """The facts of the hosts that the survey has reached.
+
+        The survey covers the selected hosts, and also the "servers": the hosts of ZooKeeper, the masters and Marathon.
+        """
         return self.survey.facts
 
     @property
@@ -161,7 +169,10 @@ class ClusterReader:
 
     @property
     def source(self) -> BundleSource | None:
-        """The offline bundle that packages come from, or None if the hosts download packages from repositories."""
+        """The offline bundle that packages come from, or None if the hosts download packages from repositories.
+
+        An offline bundle is one file with all the software for hosts without internet access.
+        """
         path = self.cluster.bundle
         if not path:
             return None
@@ -190,10 +201,10 @@ class ClusterReader:
             self.survey.gather(run, unlocked=unlocked)
 
     def check_identity(self, *, may_shrink: bool = True) -> None:
-        """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine's secrets are out of
-        date.
+        """Check that the surveyed hosts and this machine's secrets belong to this cluster.
 
-        With `may_shrink`, the inventory may list only one server of a larger cluster.
+        Raise RefusedError if a host belongs to another cluster, or if the secrets are out of date. An inventory that
+        lists a single server of a cluster with several servers is refused only if `may_shrink` is false.
         """
         refusals = identity.find_refusals(self.cluster, self.facts, self.accepted, may_shrink=may_shrink)
         if self.works_without_vault:
@@ -225,9 +236,10 @@ class ClusterReader:
         return run.report
 
     def compare_with_steps(self, steps: Sequence[Step], cluster: Cluster) -> Report:
-        """Return how the selected hosts differ from the state that the steps would give them in `cluster`.
+        """Return how the selected hosts differ from the state that the steps would produce.
 
-        Nothing is changed, and no safety check is run.
+        The steps are computed for the given `cluster`, instead of `self.cluster`. Nothing is changed, and no safety
+        check is run.
         """
         with self._open_run(ApplyingRun) as run:
             run.gather()
@@ -330,13 +342,15 @@ class ClusterWriter(ClusterReader):
     """A reader that can also change the cluster. It is created only once the plan is checked and confirmed."""
 
     lock: ClusterLock | None = None
-    """The operation's lock on the hosts. It expires unless it is renewed, so every script that changes a host renews
-    it.
+    """The operation's lock on the hosts.
+
+    The lock expires unless it is renewed, so every script that changes a host also renews the lock.
     """
     change_log: ChangeLog = field(default_factory=ChangeLog)
     watch_apps: AppWatch | None = None
-    """A function that waits for the apps to recover after a restart has ended their tasks. None if no app needs
-    that.
+    """A function that waits for the apps to recover after a restart has ended their tasks.
+
+    It is None if no app has to be waited for.
     """
 
     @classmethod
@@ -360,8 +374,8 @@ class ClusterWriter(ClusterReader):
         """Apply the steps to the selected hosts, or undo them with `revert`. Returns the report, even after Ctrl-C.
 
         Pass `release_locks` if the operation is done with these hosts. The last script on each host then also releases
-        that host's lock, which saves a round trip. If the steps remove the SSH key that we log in with, there is no
-        later chance to release the locks.
+        that host's lock, which saves a round trip. The option is essential if the steps remove mesosctl's own SSH key,
+        because mesosctl cannot log in afterwards to release the locks.
 
         Raises RefusedError if the safety checks refuse the steps.
         """
@@ -372,8 +386,8 @@ class ClusterWriter(ClusterReader):
         return run.report
 
     def open_writing_run(self, *, release_locks: bool = False) -> AbstractContextManager[ApplyingRun]:
-        """Open a run for making changes to the selected hosts without steps. No safety check is run for these
-        changes.
+        """Open a run in which the caller changes the selected hosts directly, without steps and without safety
+        checks.
         """
         return self._open_writing_run((), quiet=True, release_locks=release_locks)
 

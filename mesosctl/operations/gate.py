@@ -73,11 +73,11 @@ def check_run(
 ) -> SafetyCheckResult:
     """Run the safety checks for these steps, and return their result.
 
-    Raises RefusedError if the checks find problems that the operator has not `accepted`.
+    Raises RefusedError if the checks find a problem, unless the operator has overridden that problem (`accepted`).
 
-    `servers` are the ZooKeeper, master and Marathon hosts that are not part of the run, because the checks need their
-    facts too. `source` is the bundle of software for hosts without internet, if there is one. `earlier` is the result
-    of the previous call, and is reused if no input has changed.
+    `servers` are the hosts of ZooKeeper, the masters and Marathon that are not part of the run. The checks need the
+    facts of those hosts too. `source` is the bundle of software for hosts without internet, or None. `earlier` is the
+    result of the previous call, and is reused if no input has changed.
     """
     checks = select_checks(steps, revert=revert)
     run.gather()
@@ -87,7 +87,8 @@ def check_run(
 
     server_facts = run.facts_of(servers)
     facts = {host.name: run.facts[host.name] for host in run.alive}
-    # A change of ZooKeeper's servers is safer if the run can make it one server at a time, so the checks must know.
+    # Adding or removing ZooKeeper servers is safer if the run can handle one server at a time. The checks take into
+    # account whether this run can do so.
     changes_members = hooks.can_change_zookeeper_members(run, steps)
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
@@ -95,8 +96,9 @@ def check_run(
         result = earlier
     else:
         survey = SurveyedRun(
-            # Complete the cluster with the new facts again. An earlier run of the same operation may have changed what
-            # the servers store about the cluster, or given hosts their certificates.
+            # `resolve_cluster` completes the cluster's description with the hosts' facts. Repeat that with the newest
+            # facts. An earlier run of the same command may have changed what the servers store about the cluster, or
+            # may have given hosts their certificates.
             cluster=resolve_cluster(run.cluster, server_facts | run.facts, refresh_only=True),
             hosts=run.hosts,
             facts=facts,
@@ -114,10 +116,10 @@ def _gather_extra_facts(run: Run, checks: Sequence[SafetyCheck]) -> None:
     needs = {extra for check in checks for extra in check.needs}
     assert needs <= {Extra.PACKAGES, Extra.OCCUPANTS}, "only the preflight checks gather the other groups of facts"
 
-    # Which other packages would be removed or upgraded by installing the missing ones.
+    # Find out which other packages would be removed or upgraded if the missing packages were installed.
     if Extra.PACKAGES in needs:
         run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
 
-    # Which files, directories and ports that the run needs already belong to other programs.
+    # Find out whether other programs already occupy the files, directories and ports that the run needs.
     if Extra.OCCUPANTS in needs:
         run.gather_extra(Extra.OCCUPANTS, add_occupants)

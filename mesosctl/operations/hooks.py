@@ -41,7 +41,8 @@ class Hook:
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
         """Do the hook's work before a stage.
 
-        Returns the cluster that the stage must set up, which the hook may have modified. Returns None to end the run.
+        `cluster` is the desired state of the cluster. Return the state that the stage must set up, which may be a
+        modified copy of `cluster`. Return None to end the run.
         """
         return cluster
 
@@ -69,8 +70,9 @@ class ZooKeeperMembers(Hook):
 class ZooKeeperTls(Hook):
     """Takes ZooKeeper's servers through the phases of turning TLS on or off.
 
-    The servers must offer TLS before their clients begin to use it, and keep offering it until the clients have stopped
-    using it.
+    The phases are OFF, ACCEPTED (servers accept TLS), USED (servers connect to each other with TLS) and REQUIRED.
+    Turning TLS off goes through them in reverse. The servers must offer TLS before their clients begin to use it, and
+    must keep offering TLS until the clients have stopped using it.
     """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
@@ -87,8 +89,8 @@ class ZooKeeperTls(Hook):
             if not ensemble.change_tls(self.run, cluster, phases, self.mode):
                 return None
 
-        # The following stages write ZooKeeper's configuration, and must use the last phase in `phases`. If no server is
-        # running, the earlier phases were skipped, because there are no connections to preserve.
+        # The following stages write ZooKeeper's configuration, so tell them which phase to write: the last in `phases`.
+        # If no server is running, the servers go straight to that phase, because there are no connections to preserve.
         return tls.with_phase(cluster, phases[-1]) if phases else cluster
 
     def after(self, cluster: Cluster) -> None:
@@ -97,11 +99,11 @@ class ZooKeeperTls(Hook):
     def _list_phases(self, cluster: Cluster) -> list[TlsPhase]:
         """Return the phases that the servers have to go through in this run.
 
-        The list is empty unless the run reaches every ZooKeeper server. A server can talk only to servers that are at
-        most one phase away, so a server that is left behind might not be able to rejoin.
+        The list is empty unless the run reaches every ZooKeeper server. Two servers can talk to each other only if
+        their phases are at most one step apart. So a server that is left behind might not be able to rejoin.
 
-        The run must also have all hosts and all stages. In particular, an upgrade has only some stages. It must not
-        change the phase, because a rollback could not undo that.
+        The list is also empty unless the run covers all hosts and all stages. That excludes `mesosctl upgrade`, which
+        runs only some stages. An upgrade must not change the phase, because a rollback could not undo the change.
         """
         run = self.run
         has_all_stages = set(tasks.STAGES) <= {step.stage for step in self.steps}
@@ -112,9 +114,10 @@ class ZooKeeperTls(Hook):
 
 
 class MarathonPrincipal(Hook):
-    """Changes Marathon's principal, if the masters would not let Marathon simply restart with a new principal.
+    """Changes Marathon's principal, if Marathon cannot simply be restarted with the new principal.
 
-    The masters of Apache Mesos refuse that. mesosctl's own masters allow it, and then this hook does nothing.
+    The masters of Apache Mesos reject a Marathon that comes back with a different principal. The masters of mesosctl's
+    own implementation of Mesos accept such a Marathon, so with them this hook does nothing.
     """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
@@ -136,8 +139,8 @@ HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
 def can_change_zookeeper_members(run: Run, steps: Sequence[Step]) -> bool:
     """Return whether the run is able to add and remove ZooKeeper servers one at a time.
 
-    The run needs the stages that configure and start ZooKeeper. It must also include all hosts, and not only the new
-    ensemble, because a host that loses the role zookeeper has to be changed too.
+    The run needs the stages that configure and start ZooKeeper. The run must also include all hosts of the cluster. The
+    future ZooKeeper servers are not enough, because a host that stops being a server has to be changed too.
     """
     stages = {step.stage.name for step in steps}
     return {CONFIGURE, ensemble.STAGE} <= stages and len(run.hosts) == len(run.cluster.hosts)

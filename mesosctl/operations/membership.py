@@ -34,12 +34,13 @@ from mesosctl.tasks.safety_checks import machines, membership
 def find_refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
     """Return refusals for members that must not be deleted from the inventory, or for machines that are listed wrongly.
 
-    `leaving` are the hosts that the operation itself removes. `configures` is whether the operation sets hosts up for
-    their roles.
+    `leaving` has the names of the hosts that the operation itself removes, and those hosts may be missing from the
+    inventory. `configures` is true if the operation writes the configuration of ZooKeeper, Mesos and Marathon. Only
+    then is the inventory checked for wrongly listed machines, and for new servers that cannot be reached.
     """
     cluster = context.cluster
-    # Stop here if a machine is listed wrongly. A machine under a wrong entry also looks like an unlisted member, and
-    # the checks below would give misleading advice about that.
+    # Stop here if a machine is listed wrongly. If a member's entry was changed, the member also appears to have been
+    # deleted from the inventory. The checks below would then give misleading advice.
     if configures and (mistaken := _find_mistaken_machines(context)):
         return mistaken
 
@@ -76,9 +77,9 @@ def _announce_addresses(context: ClusterReader) -> None:
     """Print the addresses that hosts are about to get, and warn of entries that will cause trouble."""
     cluster, facts = context.cluster, context.facts
     reached = [host for host in cluster.hosts if host.name in facts]
-    # `place` is set if mesosctl had to work out a host's address, because the other hosts cannot use its entry.
-    # Announce such an address only if it is new. `own_addresses` are the addresses that a host has been set up with so
-    # far.
+    # If the other hosts cannot use a host's entry, mesosctl works out another address for the host and sets
+    # `host.place`. Announce that address unless the host already has it. `own_addresses` returns the addresses that a
+    # host has been configured with so far.
     readdressed = [host for host in reached if host.place and host.address not in own_addresses(facts[host.name])]
     if readdressed:
         width = max(len(host.name) for host in readdressed)
@@ -90,7 +91,7 @@ def _announce_addresses(context: ClusterReader) -> None:
             why = f"{host.entry} means a different host on each control machine"
             context.events.warn(f"note: {why}; to share the inventory, list the host by its name")
 
-    # A host may be named after an IP address, such as a public one, at which the other hosts do not reach it. If the
+    # A host's name may itself be an IP address, for example a public address that the other hosts cannot reach. If the
     # agent registers under that name, other services would connect to the wrong address.
     for host in reached:
         hostname = agent_hostname(cluster, host)
@@ -105,9 +106,10 @@ def _announce_addresses(context: ClusterReader) -> None:
 def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
     """Add the unlisted members to the inventory's text again. Return the new text and those members.
 
-    This prepares the removal of the host `name`, which the operator has already deleted from the file. Returns None if
-    `name` is not an unlisted member. The other unlisted members are added too, because hosts must be removed one at a
-    time. Raises RefusedError if the file cannot be edited safely.
+    The operator wants to remove the host `name`, but has already deleted it from the file. A proper removal needs the
+    host to be listed. The other unlisted members are added too, because hosts must be removed one at a time.
+
+    Returns None if `name` is not an unlisted member. Raises RefusedError if the file cannot be edited safely.
     """
     cluster = replace(cluster, record=record)
     unlisted = [member for member in members.find_unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
@@ -125,15 +127,15 @@ def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, 
 def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     """Return a refusal for each machine that is listed twice, or that the record knows under another entry.
 
-    If the operation has no facts about a host yet, the host is contacted only if it may be a duplicate of another host.
+    This may contact further hosts: possible duplicates whose facts are missing, and the former entries of members.
     """
     cluster, facts = context.cluster, dict(context.facts)
     facts |= _gather_facts(context, _list_possible_duplicates(context))
     if duplicates := list(machines.find_duplicate_machines(cluster, facts)):
         return duplicates
 
-    # A host with a new entry may claim to be an existing member. It is then either the same machine, or a clone. To
-    # tell which, find out whether a machine still answers at the member's former entry.
+    # A host under a new entry may report that it was set up as an existing member. That host is either the same machine
+    # or a clone. To tell which, find out whether a machine still answers at the member's former entry.
     former_hosts = [
         members.build_host(cluster, member)
         for member, host in members.find_successors(cluster, facts)

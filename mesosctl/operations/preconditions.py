@@ -56,10 +56,13 @@ def require_reachable(*roles: Role) -> Precondition:
 
 
 def require_spare_voter(context: ClusterReader) -> None:
-    """Raise RefusedError if restarting one more member would cost a service, such as ZooKeeper, its quorum.
+    """Raise RefusedError if a service such as ZooKeeper would lose its quorum while one of its hosts restarts.
 
-    That happens when other members are already unreachable. A "voter" is a host that runs such a service.
+    The hosts of such a service are called "voters". If some voters are already unreachable, the others may be only a
+    bare majority, so that no voter can be spared for a restart.
     """
+    # `STAGES` are the stages of an installation. A stage that restarts a service with a quorum names that service's
+    # role. `COMPONENTS` has a description of each service.
     quorum_roles = {stage.quorum_role for stage in STAGES}
     refusals = []
     for component in (candidate for candidate in COMPONENTS if candidate.role in quorum_roles):
@@ -97,14 +100,14 @@ def require_quorum_without(leaving: str) -> Precondition:
 def require_intact_data(context: ClusterReader) -> None:
     """Raise RefusedError if ZooKeeper has lost its data while Marathon's tasks are still running.
 
-    The operator can override this refusal with `--accept`.
+    The operator can override this check with the option `--accept`.
     """
     if loss := disasters.detect_lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 
 def require_no_disaster(context: ClusterReader) -> None:
-    """Raise RefusedError if ZooKeeper has lost its data or its quorum. No service could become ready in that state."""
+    """Raise RefusedError if ZooKeeper has lost its data or its quorum, because no service could then become ready."""
     diagnosed = disasters.diagnose(context.cluster, context.facts, context.unreachable)
     refuse(diagnosed)
 

@@ -1,10 +1,13 @@
-"""Adds the SSH keys, secrets and software to a `Cluster` just before the cluster is installed on its hosts.
+"""Completes the description of a cluster with SSH keys, secrets and software, just before hosts are set up from it.
 
-This module also holds back changes that must be made in phases, such as switching ZooKeeper to TLS. It may generate
-keys and download software, so it is called only after the safety checks have passed. Both mesosctl's commands and its
-Ansible roles use this module.
+Some changes must be made in phases, such as switching ZooKeeper to TLS. For those, this module sets the `Cluster` to
+the phase that the hosts are in now, instead of the final phase.
 
-A "run" is one pass over some or all hosts. "Facts" are what a host has reported about itself.
+This module may generate keys and download software, so it is called only after the safety checks have passed. Both
+mesosctl's commands and its Ansible roles call it.
+
+A "run" is one pass over some or all hosts. "Facts" are what a host has reported about itself. A "component" is one part
+of the installation, such as `zookeeper` or `ssh_keys`.
 """
 
 from __future__ import annotations
@@ -64,7 +67,8 @@ def prepare_cluster_for_run(
         # Add mesosctl's own Mesos runtime, packed for each platform among the hosts.
         cluster = bundled.attach_bundles(cluster, survey.facts)
 
-    # `survey.servers` is None if the servers outside the run were not contacted. Their phases are then unknown.
+    # `survey.servers` is None if the ZooKeeper, master and Marathon hosts outside the run were not contacted. In that
+    # case it is unknown which phase those hosts are in, so the current phases cannot be kept.
     if writes_configuration and survey.servers is not None:
         cluster = _keep_current_phases(cluster, survey, components)
 
