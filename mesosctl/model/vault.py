@@ -274,10 +274,10 @@ class Vault:
         passwords also depend on how many hosts with the same name have been revoked. So a new host that takes the name
         of a removed host gets different passwords.
         """
-        predecessors = sum(
+        times_revoked = sum(
             principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
         )
-        return tuple(_derive_secret(generation.seed, f"{principal} {predecessors}") for generation in self.generations)
+        return tuple(_derive_secret(generation.seed, f"{principal} {times_revoked}") for generation in self.generations)
 
     @property
     def exposed_to(self) -> tuple[str, ...]:

@@ -89,9 +89,9 @@ def check_run(
     facts = {host.name: run.facts[host.name] for host in run.alive}
     # Adding or removing ZooKeeper servers is safer if the run can handle one server at a time. The checks take into
     # account whether this run can do so.
-    changes_members = hooks.can_change_zookeeper_members(run, steps)
+    can_change_members = hooks.can_change_zookeeper_members(run, steps)
 
-    inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
+    inputs = (run.cluster, *checks, *run.hosts, *facts.values(), can_change_members, *server_facts.values())
     if earlier and earlier.was_computed_from(inputs):
         result = earlier
     else:
@@ -103,7 +103,7 @@ def check_run(
             hosts=run.hosts,
             facts=facts,
             servers=server_facts,
-            changes_members=changes_members,
+            changes_members=can_change_members,
         )
         result = SafetyCheckResult(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
 

@@ -41,8 +41,8 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
     cluster = context.cluster
     # Stop here if a machine is listed wrongly. If a member's entry was changed, the member also appears to have been
     # deleted from the inventory. The checks below would then give misleading advice.
-    if configures and (mistaken := _find_mistaken_machines(context)):
-        return mistaken
+    if configures and (listing_refusals := _find_mistaken_machines(context)):
+        return listing_refusals
 
     unlisted = members.find_unlisted(cluster, context.facts)
     leaving = {*leaving, *(member.name for member in unlisted if _is_half_removed(cluster, member))}
