@@ -33,8 +33,8 @@ class ContainerSummary(msgspec.Struct, frozen=True, rename="pascal"):
     def name(self) -> str:
         """The container's name, or its id if it has no name. The engine accepts either in requests.
 
-        The engine also lists aliases such as `/web/db`, which other containers have created with `--link`. They are
-        skipped.
+        `names` also contains aliases such as `/web/db`, which other containers have created with `--link`. The aliases
+        are skipped.
         """
         own_names = (name.removeprefix("/") for name in self.names if "/" not in name.removeprefix("/"))
         return next(filter(None, own_names), self.id)

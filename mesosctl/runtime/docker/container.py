@@ -1,11 +1,12 @@
 """Runs the Docker container of one task: creates and starts it, copies its output, stops it, and reports its exit.
 
-This code runs in the task's executor, not in the agent, so that the task survives a restart of the agent.
+This code runs in the task's executor, a process that is separate from the Mesos agent. The task therefore survives a
+restart of the agent.
 
 With Docker's option live-restore, the container also survives while the Docker engine is down or not responding. Such
 an engine is called "away" here (`EngineAway`). If the task must be stopped during that time, the executor waits a while
-for the engine. If the engine does not come back, the executor bypasses it: it signals the container's first process
-directly on the host, and watches for that process to exit.
+for the engine. If the engine does not come back, the executor bypasses the engine. The executor then signals the
+container's first process directly on the host, and watches for that process to exit.
 """
 
 from __future__ import annotations
@@ -38,7 +39,10 @@ _ANSWER_SECONDS = 10.0
 _SHORT_ANSWER_SECONDS = 1.0
 """The shorter timeout that replaces `_ANSWER_SECONDS` once the engine has failed to answer."""
 _ENGINE_WAIT_SECONDS = 30.0
-"""How long `stop` waits for the engine to come back. Bypassing the engine loses the last output and the exit status."""
+"""How long `stop` waits for the engine to come back.
+
+Waiting is worthwhile, because without the engine the container's last output and its exit status are lost.
+"""
 _LAST_OUTPUT_SECONDS = 1.0
 _SIGKILL_EXIT_CODE = 137
 """The exit code of a container that got SIGKILL."""
@@ -85,12 +89,15 @@ class DockerContainer:
 
         self._stop_requested = asyncio.Event()
         self._is_engine_bypassed = False
-        """Whether the engine has failed to answer while the container was being stopped. Signals are then sent from the
-        host.
+        """Whether signals are sent directly from the host, because the engine failed to answer while the container was
+        being stopped.
         """
         self._killed = False
         self._programs_stopped = False
-        """Whether `stop` froze the container's shell, and the shell's programs then exited before `kill` was called."""
+        """Whether the programs under the container's shell have exited after the stop signal, without needing `kill`.
+
+        This applies only if the container's command is a shell. See `stop`.
+        """
         self.address: str | None = None
         """The container's own IP address. None if it uses the host's network."""
 
@@ -147,8 +154,8 @@ class DockerContainer:
         self._is_engine_bypassed = not await self._wait_for_engine()
 
         # If the container's command is a shell, the shell would not pass the signal on to its programs. So
-        # `freeze_shell` suspends such a shell, and the programs are signalled directly. When they have exited, the
-        # shell is killed.
+        # `freeze_shell` suspends such a shell, and the programs are signalled directly. When the programs have exited,
+        # the shell is killed.
         if freeze_shell(process.pid, process.container_id, number, has_init=self._has_init):
             delivered()
             await stop_programs(process.pid, number)
@@ -221,11 +228,12 @@ class DockerContainer:
             raise OSError(str(error)) from None
 
     async def _block_if_exited(self) -> None:
-        """Block forever if the container has exited.
+        """Block forever if the container has exited. Otherwise return at once.
 
-        The task should end with the container's exit status, and not with a failed health check that is reported just
-        before. But if the engine is away, nobody will report the exit. In that case this method raises OSError instead,
-        so that the health check fails.
+        This is called after a command, usually a health check, could not run. If the container has exited, the task
+        should end with the container's exit status, and not because of a failed check. Blocking gives `run` the time to
+        report the exit. But if the engine is away, `run` cannot learn of the exit. This method then raises OSError
+        instead, so that the health check fails.
         """
         try:
             details = await self._engine.inspect(self._settings.name)
@@ -269,8 +277,8 @@ class DockerContainer:
     async def _wait_for_exit(self, output_task: asyncio.Task[None], *, tty: bool) -> int | None:
         """Wait until the container exits, and return its exit code.
 
-        Returns None if the container was stopped while the engine was away. `output_task` is the task that copies the
-        output.
+        Returns None if the container was stopped while the engine was away. `output_task` is the asyncio task that
+        copies the container's output.
         """
         reported = asyncio.create_task(self._wait_through_engine(output_task, tty=tty))
         unreported = asyncio.create_task(self._wait_without_engine())
@@ -323,10 +331,11 @@ class DockerContainer:
         return int(state["ExitCode"])
 
     async def _wait_without_engine(self) -> None:
-        """Return once the container was told to stop, has exited, and the engine is not there to report the exit.
+        """Wait for the end of a container that is stopped while the engine is away.
 
-        If the container exits by itself, this method never returns, and the caller keeps waiting for the engine. Only
-        the engine knows the exit status, which is needed to tell a finished job from a failed job.
+        The method returns when three things are true: a stop was requested, the container has exited, and the engine
+        does not answer. If the container exits by itself, the method never returns, and the caller keeps waiting for
+        the engine. Only the engine knows the exit status, which is needed to tell a finished job from a failed job.
         """
         await self._stop_requested.wait()
         while not self._has_ended():
@@ -355,7 +364,8 @@ class DockerContainer:
 async def _wait_until_attached(attached: Coroutine[Any, Any, bool], output_task: asyncio.Task[None]) -> None:
     """Wait until `attached` completes, which means that the container's output stream is open.
 
-    If the task that copies the output finishes first, raise that task's exception, or else EngineError.
+    `output_task` is the asyncio task that opens the stream and copies the output. If `output_task` finishes first,
+    raise its exception, or EngineError if it has no exception.
     """
     waiting = asyncio.create_task(attached)
     await asyncio.wait({waiting, output_task}, return_when=asyncio.FIRST_COMPLETED)

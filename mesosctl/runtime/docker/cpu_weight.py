@@ -2,14 +2,14 @@
 
 A task should get the weight 100 for each of its `cpus`. But Docker accepts only the CPU shares of cgroup v1, and its
 OCI runtime (such as runc) converts the shares to a weight. There are two conversions, and the engine does not report
-which is in use:
+which conversion is in use. With the usual 1024 shares per CPU, both give wrong weights:
 
-    linear    Older runtimes convert linearly. The usual 1024 shares for one CPU become the weight 39.
-    curved    Recent runtimes give one CPU the weight 100, but a tenth of a CPU 17 instead of 10.
+    linear    Older runtimes give one CPU the weight 39 instead of 100.
+    curved    Recent runtimes are right for one CPU, but give 0.1 CPUs the weight 17 instead of 10.
 
-A container therefore starts with the shares that are right for the linear conversion. If the resulting weight is wrong,
-the container gets the shares for the curved conversion. Writing the weight directly would not last, because systemd
-restores its own value at each reload.
+So this module computes the shares backwards from the desired weight. A container starts with the shares that are right
+for the linear conversion. If the resulting weight is wrong, the container gets the shares for the curved conversion.
+Writing the weight directly would not last, because systemd restores its own value at each reload.
 """
 
 from __future__ import annotations
@@ -64,8 +64,8 @@ def _convert_linearly(shares: int) -> int:
 def _convert_by_curve(shares: int) -> int:
     """Convert shares to a weight as recent OCI runtimes do.
 
-    On logarithmic scales, the curve is the parabola that maps the minimum, default and maximum shares to the minimum,
-    default and maximum weight.
+    The formula maps the minimum shares (2) to the weight 1, the default (1024) to 100, and the maximum (262144) to
+    10000. On logarithmic scales, it is the parabola through these three points.
     """
     doublings = math.log2(shares)
     return math.ceil(10 ** ((doublings - 1) * (doublings + 126) / 612))

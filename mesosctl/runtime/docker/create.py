@@ -4,8 +4,9 @@
 as the container's name, sandbox and limits. The rules follow Apache Mesos (src/docker/docker.cpp,
 `Docker::RunOptions::create`).
 
-Docker also runs containers of type MESOS that have a Docker image. `get_docker_info` translates their description.
-Their command is interpreted in the way that Mesos' own containerizer would interpret it.
+A ContainerInfo has the type DOCKER or MESOS. This agent also uses Docker for a container of type MESOS, if the
+container has a Docker image. `get_docker_info` converts such a ContainerInfo. The container's command then replaces the
+image's entrypoint, as it would in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -37,7 +38,8 @@ MIN_CPU_SHARES = 2
 _DEFAULT_WEIGHT_CPUS = 0.1
 """The number of CPUs from which the CPU weight is computed if a task requests no CPUs.
 
-Outside Docker, such a task would still get the 0.1 CPUs of its executor. This gives both kinds of task the same weight.
+Outside Docker, such a task would still get the 0.1 CPUs of its executor. Using the same number here gives the task the
+same weight inside and outside Docker.
 """
 CFS_PERIOD_MICROSECONDS = 100_000
 MIN_CFS_QUOTA_MICROSECONDS = 1000
@@ -94,8 +96,9 @@ class ContainerSettings(msgspec.Struct, frozen=True):
     process_limit: int | None = None
     """The maximum number of processes. The task's parameter `pids-limit` takes precedence."""
     shared_group: SharedCgroup | None = None
-    """The parent control group. If None, the engine chooses it. The task's parameter `cgroup-parent` takes
-    precedence.
+    """The parent control group, or None to let the engine choose.
+
+    The task's parameter `cgroup-parent` takes precedence.
     """
     has_cgroup_v2: bool = False
 
@@ -159,8 +162,8 @@ def build_create_request(
     """Return the body of the call that creates a task's container.
 
     `resources` are the task's resources. The container may publish only host ports that are listed there. `limits` is
-    the pair of the task's CPU limit and its memory limit in MB. Either may be infinite, or None if the task sets no
-    limit. `environment` has variables to add to the command's own.
+    `(CPU limit, memory limit in MB)`. Either limit may be infinite, or None if the task does not set it. `environment`
+    has variables to add to the command's own variables.
 
     Raises RequestError and ParameterError.
     """
@@ -240,9 +243,10 @@ def _apply_dns(host_config: Json, resolver: ContainerResolver) -> None:
 
 
 def _resolve_user(name: str) -> str:
-    """Return the `uid:gid` that a user has on the host. The container needs these ids because they own the sandbox.
+    """Return the `uid:gid` that a user has on the host.
 
-    A name that the host does not know is returned unchanged, so that Docker looks it up in the image.
+    The sandbox belongs to these ids, so the container must run with them to write there. A name that the host does not
+    know is returned unchanged, so that Docker looks it up in the image.
     """
     try:
         account = pwd.getpwnam(name)
@@ -303,6 +307,8 @@ def build_limits(settings: ContainerSettings, cpus_limit: float | None = None, m
     elif cpus > 0:
         limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * cpus), MIN_CPU_SHARES)
 
+    # `ceiling` is the hard limit in CPUs. The task's own limit takes precedence. Otherwise, `enable_cfs` turns the
+    # requested CPUs into a limit.
     default_ceiling = settings.cpus if settings.enable_cfs else math.inf
     ceiling = default_ceiling if cpus_limit is None else cpus_limit
     if 0 < ceiling < math.inf:

@@ -1,8 +1,10 @@
 """An asynchronous client for the Docker Engine API, over the engine's Unix socket.
 
-It has only the calls that the agent and the Docker executor need, and uses the newest API version that both sides
-support. Lists, images and `docker info` are decoded into structs (see `answers.py`); all other responses stay plain
-JSON values. Failures raise `EngineError`, or its subclass `EngineAway` if the engine did not answer at all.
+The client has only the calls that the Mesos agent and the Docker executor need. It uses the newest API version that
+both the client and the engine support. Lists of containers, descriptions of images and `docker info` are decoded into
+structs (see `answers.py`). All other responses stay plain JSON values.
+
+Failures raise `EngineError`, or its subclass `EngineAway` if the engine did not answer at all.
 """
 
 from __future__ import annotations
@@ -65,7 +67,7 @@ class Engine:
         self._lowers_file_limit = False
         """Whether this engine is recent enough to give containers a low default limit of open files.
 
-        `create` then sets the limit explicitly (see `open_files.py`).
+        If so, `create` overrides that default with an explicit limit (see `open_files.py`).
         """
 
     async def close(self) -> None:
@@ -101,7 +103,7 @@ class Engine:
             return decode_each(await self._call("GET", "/images/json", {"all": "1"}), ImageSummary)
 
     async def list_images_in_use(self) -> set[str]:
-        """Return the ids of the images of all containers, running or not."""
+        """Return the ids of the images that any container uses, whether or not the container is running."""
         return {container.image_id for container in await self._list_containers()}
 
     async def remove_image(self, reference: str) -> None:
@@ -214,7 +216,7 @@ class Engine:
         """Attach to a container, and yield (STDOUT or STDERR, data) until the container exits.
 
         The callback `ready` is called once the stream is open. To get all of the output, start the container only after
-        that.
+        `ready` has been called.
         """
         query = {"stream": "1", "stdout": "1", "stderr": "1"}
         async with self._request("POST", f"/containers/{name}/attach", query, None) as answer:
@@ -249,13 +251,14 @@ class Engine:
             raise EngineAway(f"Docker engine at {self._socket}: it has lost track of the command")
         return int(exec_state["ExitCode"])
 
-    # Commands with input and output
+    # Interactive commands in a running container, as with `docker exec -i`
 
     async def create_exec(
         self, name: str, arguments: list[str], environment: list[str], *, tty: bool, size: tuple[int, int] | None
     ) -> str:
-        """Prepare a command in a running container, and return the command's id. `size` is the terminal's (rows,
-        columns).
+        """Prepare a command in a running container, and return the command's id.
+
+        `size` is the terminal's (rows, columns).
         """
         body: Json = {"Cmd": arguments, "Env": environment, "Tty": tty, "ConsoleSize": size}
         body |= {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}

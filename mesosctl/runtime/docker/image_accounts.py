@@ -19,9 +19,9 @@ _MAX_SERVICE_UIDS = 100
 The caller adds these uids to a directory's access control list, which must fit into one disk block.
 """
 _FIRST_RESERVED_UID = 60_000
-"""Uids from this number upwards are no service accounts.
+"""Uids from this number upwards do not count as service accounts.
 
-They belong to `nobody`, and to the accounts that mesosctl creates for the tasks of Marathon groups.
+Such uids belong to `nobody`, and to the accounts that mesosctl creates for the tasks of Marathon groups.
 """
 
 
@@ -64,8 +64,8 @@ async def read_accounts(engine: Engine, image: str, settings: ContainerSettings)
     """Read the users and groups of an image. Raises EngineError.
 
     The engine gives access only to the files of containers, not of images. So a temporary container is created, but
-    never started. It gets the name and the label of the task's future container, from `settings`. If the agent exits
-    before removing the temporary container, the normal cleanup of task containers therefore finds it.
+    never started. The agent might exit before it has removed that container. To let the normal cleanup find the
+    container, it gets the name and the label of the task's future container, from `settings`.
     """
     body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: settings.agent_work_dir}}
     await engine.create(settings.name, body)

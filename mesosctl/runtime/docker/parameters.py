@@ -1,8 +1,11 @@
 """Translates a task's Docker parameters, which are options of `docker run`, into fields of the engine's create call.
 
-mesosctl calls the engine's API directly, so it must do here what the `docker` client would do. Options that would take
-control of the container away from the executor (`restart`, `rm`, `detach`, `name`) are refused. Unknown options are
-refused too, because ignoring them would run the task differently from what was requested.
+mesosctl calls the engine's API directly, so it must do here what the `docker` client would do. Throughout, `body` is
+the JSON body of the call that creates the container.
+
+The task's executor controls the container's life. Options that would interfere with that (`restart`, `rm`, `detach`,
+`name`) are refused. Unknown options are refused too, because ignoring them would run the task differently from what was
+requested.
 """
 
 from __future__ import annotations

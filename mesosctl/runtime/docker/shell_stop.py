@@ -37,8 +37,8 @@ class _Process(NamedTuple):
     def handles(self, number: int) -> bool:
         """Return whether the process has its own handler for a signal."""
         if self.is_shell and number == Signals.SIGINT:
-            # Every shell has a handler for SIGINT, so that handler does not show whether the script has a `trap`. Look
-            # at SIGTERM instead.
+            # Every shell has a handler for SIGINT, so that handler does not show whether the script has a `trap`.
+            # Assume that a script that traps SIGINT also traps SIGTERM, and test SIGTERM instead.
             number = Signals.SIGTERM
         return bool(self.caught >> (number - 1) & 1)
 
@@ -46,9 +46,9 @@ class _Process(NamedTuple):
 def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: bool) -> bool:
     """Freeze a container's first process if its programs would miss the stop signal. Return whether it was frozen.
 
-    The programs would miss the signal if the container's command is a shell without a `trap`. A shell with a `trap` is
-    expected to stop its programs itself. With `has_init`, the first process is Docker's init program, and the
-    container's command is the child of that process.
+    `pid` is the id of the first process on the host. The programs would miss the signal if the container's command is a
+    shell without a `trap`. A shell with a `trap` is expected to stop its programs itself. With `has_init`, the first
+    process is Docker's init program, and the container's command is the child of that process.
     """
     try:
         if container_id not in Path(f"/proc/{pid}/cgroup").read_text():
@@ -80,8 +80,8 @@ async def stop_programs(frozen_pid: int, stop_signal: int) -> None:
             return
 
         for pid, process in living.items():
-            # Signal a process once its parent is not among the living programs. The process is then a child of the
-            # frozen process, or an orphan.
+            # Signal a process only if its parent is not in `living`. That is true for the children of the frozen
+            # process, and for processes whose parent has exited.
             if process.parent not in living and pid not in signalled:
                 signalled.add(pid)
                 with suppress(OSError):
