@@ -51,9 +51,10 @@ class VipLayout(NamedTuple):
 
 
 def probe_address(settings: NamesSettings) -> str:
-    """Return the address of a special VIP for health probes. It is never assigned to an app's VIP.
+    """Return the address of a special VIP that is used to test whether HAProxy works. No app ever gets this address.
 
-    HAProxy itself answers at this address, on the same port number as the DNS resolver of mesos-names.
+    HAProxy itself answers HTTP requests at this address. The port is `settings.port`, the same number that mesos-names
+    uses for DNS.
     """
     return str(ipaddress.IPv4Network(settings.vip_network).network_address)
 
@@ -85,9 +86,9 @@ def assign_addresses(names: Collection[str], previous: Mapping[str, str], networ
 def render_configuration(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
     """Yield the pieces of HAProxy's configuration: global settings, the probe VIP, and a section for each listener.
 
-    A client may keep its connections in a long-lived pool, so they must not be cut. Idle connections therefore have the
-    longest timeout that HAProxy allows. And after a reload, HAProxy's old worker processes may keep serving their
-    connections without a time limit.
+    Clients may keep connections open in a pool for a long time, and HAProxy must not cut those connections. Idle
+    connections therefore get 24 days, the longest timeout that HAProxy allows. For the same reason, the configuration
+    sets no deadline for the old worker processes that keep serving their connections after a reload.
     """
     yield f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
@@ -126,6 +127,7 @@ frontend _probe
         yield f"listen {backend.name}\n  balance leastconn\n  bind {address}:{port}{namespace}\n"
         check = " check inter 10s downinter 1s rise 1" if backend.route.checked else ""
         for number, slot in enumerate(backend.slots):
+            # A filled slot is a pair (host, port). An empty slot becomes a disabled server with a dummy address.
             server = f"{slot[0]}:{slot[1]}" if slot else "127.0.0.1:1 disabled"
             yield f"  server s{number} {server}{check}\n"
 
@@ -142,7 +144,7 @@ class VipBalancer(Haproxy):
         """Whether the last update failed, so that HAProxy's state is unknown."""
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)  # HAProxy's chroot
         # A previous HAProxy may still be running to finish its connections. Delete its control socket, so that commands
-        # for the new HAProxy cannot reach it.
+        # for the new HAProxy do not go to the previous HAProxy.
         Path(settings.run_dir, "master.sock").unlink(missing_ok=True)
 
     @property
@@ -152,8 +154,8 @@ class VipBalancer(Haproxy):
     async def serve(self, routes: Iterable[tuple[str, IngressRoute]]) -> None:
         """Make HAProxy serve these VIPs. Raises HaproxyError and OSError.
 
-        `routes` has pairs of a VIP's address and its route, whose `index` is the port. If only tasks have changed,
-        HAProxy's runtime API is used instead of a reload.
+        `routes` has pairs of a VIP's address and its route. HAProxy is reloaded only if a `VipLayout` has changed.
+        Otherwise the slots are updated with commands on HAProxy's control socket.
         """
         listeners, commands = [], []
         for address, route in routes:
@@ -164,7 +166,8 @@ class VipBalancer(Haproxy):
 
         layouts = [listener.layout for listener in listeners]
         needs_reload = self._needs_reload or layouts != self._layouts
-        # If the update raises an error, the flag stays set, and the next update reloads.
+        # Set the flag before the update. If the update raises an error, the flag stays set, and the next call reloads
+        # HAProxy.
         self._needs_reload = True
         if needs_reload:
             await self.load("".join(render_configuration(self._settings, listeners)))
@@ -185,9 +188,9 @@ class VipBalancer(Haproxy):
         return unreachable
 
     def retire(self) -> None:
-        """Tell HAProxy to stop listening, and to exit after its last connection.
+        """Tell HAProxy to stop listening, and to exit once its last connection has closed.
 
-        A restart of mesos-names thus interrupts no connection.
+        Existing connections therefore survive a restart of mesos-names.
         """
         if self._process:
             with contextlib.suppress(ProcessLookupError):

@@ -1,7 +1,7 @@
 """Helpers for Linux control groups (cgroups) that apply to both plain tasks and Docker containers.
 
-With the same helpers, both kinds of task get the same CPU weight for their `cpus`, and their memory usage is reported
-in the same way.
+Both kinds of task use these helpers, so that they get the same CPU weight for their `cpus`, and report their memory
+usage in the same way.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def read_memory_statistics(group: Path) -> dict[str, int | None]:
     """Return the fields of Mesos' ResourceStatistics that break down a cgroup's memory usage. Raises OSError.
 
     The kernel counts shared memory as cache. But unlike other cache, shared memory cannot be dropped to stay within the
-    cgroup's memory limit. So it is reported as anonymous memory here.
+    cgroup's memory limit. So this function moves shared memory from `mem_file_bytes` to `mem_anon_bytes`.
     """
     details = read_counters(group / "memory.stat")
     swap_file = group / "memory.swap.current"
@@ -59,7 +59,8 @@ def find_container_group(pid: int, container_id: str, controller: str) -> Path:
     """
     for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
         _, controllers, path = line.split(":", 2)
-        # The line of cgroup v2, the unified hierarchy, lists no controllers.
+        # A line is `ID:CONTROLLERS:PATH`. The line for cgroup v2, the unified hierarchy, lists no controllers. Use that
+        # line only if cgroup v2 is mounted at the root, which the file `cgroup.controllers` shows.
         is_unified = not controllers and _CGROUP_ROOT.joinpath("cgroup.controllers").exists()
         if not is_unified and controller not in controllers.split(","):
             continue

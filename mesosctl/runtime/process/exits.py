@@ -21,8 +21,9 @@ _POLL_SECONDS = 0.1
 def watch_exit(pid: int) -> asyncio.Future[None]:
     """Return a future that is done once the process is a zombie or gone. Cancel the future to stop watching.
 
-    The process is not reaped, so the pid of a child cannot be reused yet. The caller can therefore safely kill the
-    child's process group and session, which are identified by that pid, and reap the child afterwards.
+    This function does not reap the process. If the process is a child, its pid therefore cannot be reused until the
+    caller reaps it. That pid is also the id of the child's process group and session. So the caller can kill the group
+    or the session first, without the risk of hitting an unrelated process.
     """
     loop = asyncio.get_running_loop()
     exited: asyncio.Future[None] = loop.create_future()

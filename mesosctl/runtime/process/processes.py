@@ -19,8 +19,8 @@ _PR_SET_NO_NEW_PRIVS = 38
 _prctl = ctypes.CDLL(None, use_errno=True).prctl
 """libc's prctl(2).
 
-It is looked up at import time. Executors are forked from a process that has already imported this module, so they do
-not repeat the lookup.
+The function is looked up at import time to make executors start faster. Executors are forked from a process that has
+already imported this module, so they do not have to repeat the lookup.
 """
 _SANDBOX_VARIABLE = b"MESOS_DIRECTORY="
 _KILL_PASSES = 20
@@ -66,7 +66,8 @@ def read_processes() -> Iterator[Process]:
 def find_members(*leaders: int) -> set[int]:
     """Return the pids of the live processes in the sessions of `leaders`, and of all their descendants.
 
-    The host's processes are listed only once, however many sessions there are, and only the members' files are read.
+    To save time, /proc is listed only once for all the sessions. The files in /proc/PID are read only for the processes
+    that turn out to be members.
     """
     sessions = frozenset(leaders)
     session_members = {*leaders}
@@ -78,7 +79,7 @@ def find_members(*leaders: int) -> set[int]:
 
 
 def is_alive(pid: int) -> bool:
-    """Check that a process is neither a zombie nor gone."""
+    """Return whether a process exists and is not a zombie."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             state = file.read().rpartition(b")")[2].split()[0]
@@ -165,7 +166,10 @@ def read_sandbox_of(pid: int) -> str | None:
 
 
 def signal_all(group: int | None, pids: Iterable[int], signal_number: int) -> None:
-    """Send a signal to the process group `group`, if given, and to `pids`. Each process gets it only once."""
+    """Send a signal to the process group `group`, if given, and to `pids`.
+
+    A process that is both in the group and in `pids` gets the signal only once.
+    """
     pids_outside_group = []
     for pid in pids:
         with suppress(ProcessLookupError):
@@ -207,6 +211,8 @@ def _kill(pids: Iterable[int]) -> None:
 
 @dataclass(frozen=True)
 class Usage:
+    """The CPU time and the memory that a container's processes use together."""
+
     user_seconds: float
     system_seconds: float
     resident_bytes: int

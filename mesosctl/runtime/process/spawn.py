@@ -1,8 +1,8 @@
 """Defines how the Mesos agent asks for a new executor process, and sets that process up as a container.
 
-Executors are started by the fork server, a helper process of the agent that has the executors' code already loaded
-(`executor/fork_server.py`). The agent sends it a `SpawnRequest`, and gets `Spawned` and later `Exited` back. Each
-message is one datagram of JSON.
+Executors are started by the fork server (`executor/fork_server.py`), a helper process that has the executors' code
+already loaded. The agent sends a `SpawnRequest` to the fork server, which answers with `Spawned` and later with
+`Exited`. Each message is one datagram of JSON.
 
 Before the forked child becomes the executor, it calls `apply_preparation`. That function joins cgroups, creates
 namespaces and sets resource limits.
@@ -30,7 +30,11 @@ DOCKER_SETTINGS_VARIABLE = "MESOSCTL_DOCKER_PLACE"
 CUSTOM_EXECUTOR_VARIABLE = "MESOSCTL_DOCKER_EXECUTOR"
 """The ExecutorInfo of a framework's own executor in a docker container, as JSON."""
 EXECUTOR_KIND_VARIABLE = "MESOSCTL_EXECUTOR"
-"""Set to "default" for the default executor. Without this variable, the process becomes the command executor."""
+"""Selects one of the two built-in executors.
+
+The value "default" selects Mesos' default executor, which runs task groups (pods). Without this variable, the process
+becomes the command executor, which runs a single task.
+"""
 TASK_USER_VARIABLE = "MESOSCTL_TASK_USER"
 """The user that the task's command must run as. The executor itself runs as the agent's user."""
 
@@ -81,8 +85,9 @@ class Spawned(msgspec.Struct, frozen=True, tag=True):
 
 
 class Exited(msgspec.Struct, frozen=True, tag=True):
-    """Reports that an executor and everything that it started have exited. `status` is a wait status (see
-    waitpid(2)).
+    """Reports that an executor and everything that it started have exited.
+
+    `status` is the executor's wait status (see waitpid(2)).
     """
 
     container_id: str
@@ -134,8 +139,8 @@ def _raise_priority() -> None:
 def _join_cgroup(group: str) -> None:
     """Move this process, which has one thread, into a control group."""
     try:
-        # cgroup v1 has the file `tasks`, which moves only one thread. Unlike `cgroup.procs`, it needs no global lock,
-        # and getting that lock takes milliseconds.
+        # Prefer the file `tasks`, which exists only in cgroup v1 and moves only the calling thread. Writing to
+        # `cgroup.procs` is slower, because the kernel then waits for a global lock for some milliseconds.
         file = os.open(f"{group}/tasks", os.O_WRONLY)
     except FileNotFoundError:
         file = os.open(f"{group}/cgroup.procs", os.O_WRONLY)
@@ -191,8 +196,8 @@ def _fork_into_pid_namespace() -> None:
         with suppress(InterruptedError):
             pid, status = os.wait()
             if pid == executor_pid:
-                # An init process cannot kill itself with a signal. So it reports the executor's signal (a negative
-                # `code`) as a shell would: 128 plus the signal's number.
+                # If a signal has killed the executor, `code` is minus the signal's number. An init process cannot kill
+                # itself with the same signal. So it exits with 128 plus the signal's number, as a shell would.
                 code = os.waitstatus_to_exitcode(status)
                 os._exit(code if code >= 0 else 128 - code)
 

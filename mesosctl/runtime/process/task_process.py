@@ -1,12 +1,12 @@
 """Runs a task's command as a child of the command executor, and tracks all the processes that the command starts.
 
-The command runs in the executor's sandbox, as the task's user, in a process group of its own. It stays in the
-executor's session unless it has a terminal (`tty_info`).
+The command runs in the executor's sandbox, as the task's user, in a process group of its own. The command stays in the
+executor's Unix session, unless the task asks for a terminal (`tty_info`).
 
 The executor is a subreaper (see prctl(2)): orphaned descendants become its children. So even a process that daemonizes
 remains a descendant of the executor. The task counts as ended only when all these descendants have exited.
 
-The module also has the helpers that turn a CommandInfo into a command line and an environment.
+The module also has the helpers that turn Mesos' CommandInfo into a command line and an environment.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.secret_values import secret_data
 
 _NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),)
+"""The file action for `posix_spawn` that makes /dev/null the standard input."""
 _IGNORED_BY_PYTHON = (signal.SIGPIPE, signal.SIGXFSZ)
 """The signals that Python ignores. A task must get their default handling back."""
 _KILL_SECONDS = 5.0
@@ -49,22 +50,27 @@ class TaskProcess:
         self._check_pids: set[int] = set()
         self._is_subreaper = False
         self._is_stopping = False
-        """True between SIGTERM and SIGKILL. In this grace period, the other processes may outlive the command."""
+        """True during the grace period between SIGTERM and SIGKILL.
+
+        If the command exits in that period, the task's other processes are not killed yet.
+        """
         self._status: int | None = None
-        """The command's wait status. Set only after the command has exited, while the task's other processes are
-        awaited.
+        """The command's wait status.
+
+        It is set when the command exits, and is reset to None when the end of the task is reported.
         """
         self._kill_timeout: asyncio.TimerHandle | None = None
 
     def adopt_orphans(self) -> None:
         """Become a subreaper, and count all descendants of this process as part of the task. Raises OSError.
 
-        This process must therefore not start children for any other purpose.
+        The executor must not start children for any other purpose afterwards, because they would be killed with the
+        task.
         """
         adopt_orphans()
         # Make SIGCHLD wake up the event loop through a pipe. The loop's `add_signal_handler` would do the same, but
-        # costs memory. This process was forked, and `add_signal_handler` touches many pages that are still shared with
-        # the parent, so they would be copied.
+        # would cost memory. The executor was forked, and shares most of its pages with its parent. `add_signal_handler`
+        # writes to many of those pages, so the kernel would have to copy them.
         reader, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, _wake_up)
@@ -80,7 +86,7 @@ class TaskProcess:
         if task.command is None:
             raise ValueError("The task has no command")
 
-        # Commands of checks also see the task's environment.
+        # Store the task's environment, so that the commands of health checks get it too.
         self._environment = with_environment({**self._environment, **role_environment(task)}, task.command.environment)
         _expose_proxy_settings(self._environment)
 
@@ -176,6 +182,7 @@ class TaskProcess:
             return set()
 
         while True:
+            # The orphans are all children except the task's command and the health checks, which are reaped elsewhere.
             orphans = children_of_self() - self._check_pids - {self._pid or 0}
             reaped = [pid for pid in orphans if os.waitpid(pid, os.WNOHANG)[0] != 0]
             # A process that has exited since the listing may have left children, so list again after reaping any.
@@ -183,6 +190,7 @@ class TaskProcess:
                 return orphans
 
     def _finish(self) -> None:
+        """Report the end of the task. A second call does nothing."""
         status, self._status = self._status, None
         if status is not None:
             if self._terminal:
@@ -191,7 +199,11 @@ class TaskProcess:
 
 
 def _wake_up(number: int, frame: object) -> None:
-    """Do nothing. The handler must exist, because only signals with a handler are written to the wakeup descriptor."""
+    """Do nothing.
+
+    Python writes a signal to the wakeup descriptor only if the signal has a handler, so SIGCHLD needs this empty
+    handler.
+    """
 
 
 _CHUNK_BYTES = 64 * 1024
@@ -225,7 +237,11 @@ def wrap_in_setsid(executable: str, arguments: list[str]) -> tuple[str, list[str
 
 
 class Terminal:
-    """A task's pseudo-terminal. Its output is copied to the executor's stdout in the sandbox, and it gets no input."""
+    """A task's pseudo-terminal.
+
+    Whatever the task writes to the terminal is copied to the executor's stdout, a file in the sandbox. The terminal
+    gives the task no input.
+    """
 
     def __init__(self, tty: TTYInfo, user: str | None) -> None:
         """Open the terminal. Raises OSError and LookupError."""
@@ -280,8 +296,8 @@ def command_line(command: CommandInfo) -> tuple[str, list[str]]:
 def _expose_proxy_settings(environment: Mapping[str, str]) -> None:
     """Write the task's proxy variables to an anonymous file (memfd) of this process, for `mesosctl doctor` to read.
 
-    `mesosctl doctor` cannot rely on the task's environment in /proc, because servers such as Redis and nginx overwrite
-    that memory.
+    `mesosctl doctor` is the command that diagnoses a cluster. It cannot rely on the task's /proc/PID/environ, because
+    programs such as Redis and nginx overwrite their environment in memory.
     """
     shown = (name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID"))
     text = "".join(f"{name}={environment[name]}\0" for name in shown)

@@ -43,7 +43,8 @@ def has_account(user: str) -> bool:
 def user_variables(user: str | None, sandbox: str) -> dict[str, str]:
     """Return the variables HOME, USER and LOGNAME for a user, or for this process's user if `user` is None.
 
-    If the home directory does not exist, the sandbox is used instead. Raises LookupError.
+    If the user's home directory does not exist, HOME is the task's `sandbox` directory. Raises LookupError if the named
+    user does not exist.
     """
     try:
         entry = pwd.getpwuid(os.geteuid()) if user is None else look_up_account(user)
@@ -75,9 +76,9 @@ def become_user(user: str | None) -> None:
 
 
 def is_root(user: str | None) -> bool:
-    """Return whether a user might be root.
+    """Return whether a user is root, or might be root.
 
-    To be safe, an unknown user and None (the agent's own user) count as root.
+    To be safe, two uncertain cases count as root: an unknown user, and None, which stands for the agent's own user.
     """
     try:
         return user is None or pwd.getpwnam(user).pw_uid == 0

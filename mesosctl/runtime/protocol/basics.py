@@ -1,7 +1,8 @@
 """The small Mesos messages that the larger messages are built from: ids, times, addresses, labels and so on.
 
 The names are the same as in Mesos' `include/mesos/v1/mesos.proto`. The number in each `Annotated[...]` is the protobuf
-field number (see `wire.py`).
+field number (see `wire.py`). Each enum member is declared with two values: its name for JSON, and its number for
+protobuf.
 """
 
 from __future__ import annotations

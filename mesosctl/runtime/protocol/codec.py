@@ -1,6 +1,7 @@
 """Converts Mesos messages to bytes and back, as JSON or protobuf.
 
-Errors in decoding have the same texts as in Apache Mesos, so that servers can pass them on to their clients.
+Decoding errors have the same texts as in Apache Mesos. The master and the agent can therefore send such a text to a
+client unchanged.
 """
 
 from __future__ import annotations
@@ -37,10 +38,10 @@ def encode(message: WireMessage, media_type: MediaType = MediaType.JSON) -> byte
 
 
 def decode(message: type[M], body: bytes, media_type: MediaType = MediaType.JSON) -> M:
-    """Decode `body` as a message of the type `message`.
+    """Decode `body` into an instance of the class `message`.
 
-    Unknown fields and unknown values of optional enums are dropped, and a JSON null counts as unset. Raises DecodeError
-    with the text that Mesos would respond with.
+    Unknown fields are dropped, and so are unknown values of optional enum fields. A JSON null counts as an unset field.
+    Raises DecodeError with the text that Mesos would respond with.
     """
     if media_type is MediaType.PROTOBUF:
         return from_protobuf(message, body)
@@ -48,8 +49,8 @@ def decode(message: type[M], body: bytes, media_type: MediaType = MediaType.JSON
         decoded: M = _decoder(message).decode(body)  # type: ignore[assignment]
         return decoded
     except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError):
-        # msgspec's fast decoder is strict. Try again with the slower `from_json`, which accepts everything that Mesos
-        # accepts, and otherwise produces Mesos' error messages.
+        # msgspec's fast decoder is stricter than Mesos. Try again with the slower `from_json`, which accepts everything
+        # that Mesos accepts. If the input is really invalid, `from_json` raises an error with Mesos' text.
         return from_json(message, body)
 
 

@@ -1,7 +1,7 @@
 """The messages of the executor API, through which an executor talks to its agent (`POST /api/v1/executor`).
 
-They mirror the protobuf package `mesos.v1.executor`. The number in each `Annotated[...]` is the protobuf field number
-(see `wire`).
+The classes mirror the protobuf package `mesos.v1.executor`. The number in each `Annotated[...]` is the protobuf field
+number (see `wire.py`). Each enum member is declared with two values: its name for JSON, and its number for protobuf.
 """
 
 from __future__ import annotations
