@@ -33,8 +33,8 @@ def watch_exit(pid: int) -> asyncio.Future[None]:
             exited.set_result(None)
 
     def close(_: object) -> None:
-        loop.remove_reader(descriptor)
-        os.close(descriptor)
+        loop.remove_reader(pidfd)
+        os.close(pidfd)
 
     def poll(original_start_time: int | None) -> None:
         # A different start time means that the pid has been reused.
@@ -44,14 +44,14 @@ def watch_exit(pid: int) -> asyncio.Future[None]:
             finish()
 
     try:
-        descriptor = os.pidfd_open(pid)
+        pidfd = os.pidfd_open(pid)
     except (AttributeError, OSError):
         try:
             _wait_in_thread(pid, lambda: loop.call_soon_threadsafe(finish))
         except (ChildProcessError, RuntimeError):
             poll(start_time(pid))
     else:
-        loop.add_reader(descriptor, finish)
+        loop.add_reader(pidfd, finish)
         exited.add_done_callback(close)
     return exited
 

@@ -299,8 +299,10 @@ def _expose_proxy_settings(environment: Mapping[str, str]) -> None:
     `mesosctl doctor` is the command that diagnoses a cluster. It cannot rely on the task's /proc/PID/environ, because
     programs such as Redis and nginx overwrite their environment in memory.
     """
-    shown = (name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID"))
-    text = "".join(f"{name}={environment[name]}\0" for name in shown)
+    exposed_names = (
+        name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID")
+    )
+    text = "".join(f"{name}={environment[name]}\0" for name in exposed_names)
     with suppress(OSError, AttributeError):  # some builds of Python lack the function
         os.write(os.memfd_create("mesos-task-proxy"), os.fsencode(text))
 
