@@ -1,11 +1,13 @@
-"""The checks that `mesosctl verify` runs for SSH access, the open-files limit of logins, and host names.
+"""The checks that `mesosctl verify` runs for SSH access, the open-files limit of login sessions, and host names.
 
-The *operator's key* belongs to the person who runs mesosctl. The *nodes' key* lets Mesos' start scripts log in from a
-master to the other hosts as root.
+Two SSH keys are checked. The *operator's key* belongs to the person who runs mesosctl. The *nodes' key* lets Mesos'
+start scripts log in from a master to the other hosts as root.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), `node`
-is the same host in the inventory, and `on(node)` connects to another host.
+Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
+hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
+
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster. `on(node)` returns an object like `host` for any other node.
 """
 
 from __future__ import annotations
@@ -28,6 +30,9 @@ from mesosctl.verify.checks import check
 from mesosctl.verify.host_names import resolve_node_names
 
 TITLE = "SSH"
+# The shell code below first collects ssh's options: the nodes' key, and the start scripts' SSH configuration if that
+# file exists. `log_in` then reads the list of key exchanges (`ssh -G`), reorders the list, and runs `true` on the other
+# host. After a failure, `log_in` searches ssh's verbose output to learn whether the key was accepted.
 LOG_IN = rf"""options="-i $(echo ~root)/{NODE_KEY} -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30"
 [ ! -f ~root/{SCRIPTS_SSH_CONFIG} ] || options="-F $(echo ~root)/{SCRIPTS_SSH_CONFIG} $options"
 log_in() {{
@@ -64,8 +69,9 @@ def strip_key_comment(line: str) -> str:
 
 def list_authorized_keys_files(host: Host, user: str) -> list[str]:
     """Return the paths from which sshd reads a user's public keys (AuthorizedKeysFile in sshd_config(5))."""
-    # The setting can depend on the user and the connection, so `sshd -T` is given both. That command prints nothing if
-    # sshd's runtime directory is missing. The default path is assumed in that case.
+    # The setting can depend on the user and the connection, so `sshd -T` is given both. `set --` splits SSH_CONNECTION
+    # into the client's address and port ($1, $2) and the server's address and port ($3, $4). `sshd -T` prints nothing
+    # if sshd's runtime directory is missing. The default path is assumed in that case.
     configured = host.run(
         "set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}; PATH=$PATH:/usr/sbin sshd -T "
         "-C user=%s,host=$1,addr=$1,laddr=$3,lport=$4 | sed -n 's/^authorizedkeysfile //p'",
@@ -82,7 +88,10 @@ def list_authorized_keys_files(host: Host, user: str) -> list[str]:
 
 
 def read_authorized_keys(host: Host, user: str) -> str:
-    """Return the content of a user's authorized keys files. Fails if anyone but the user and root can change them."""
+    """Return the content of a user's authorized keys files.
+
+    Fails if anyone but the user and root can change the files. Skips the check if sshd is set to read no such file.
+    """
     paths = " ".join(map(shlex.quote, list_authorized_keys_files(host, user)))
     if not paths:
         pytest.skip(f"sshd reads no keys of {user} (AuthorizedKeysFile none)")
@@ -118,12 +127,13 @@ def test_nodes_key(host: Host, cluster: Cluster) -> None:
 @check(Role.MASTER, when=lambda cluster: bool(cluster.keys.node_public))
 def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callable[[Node], Host]) -> None:
     """The master can log in to every node over SSH without a prompt, with verified host keys"""
+    # Run all logins in parallel. Only a failed login prints a line.
     logins = "".join(f"log_in {shlex.join([other.name, other.address])} &\n" for other in cluster.hosts)
     lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
     failures = {name: (key_result, message) for name, key_result, message in (line.split(" ", 2) for line in lines)}
 
-    # If a host's own configuration denies root a session, the check is only skipped. Any other failed login makes the
-    # check fail.
+    # A host may be configured to deny root a session. Such a host causes the check to be skipped. Any other failed
+    # login makes the check fail.
     faults: list[str] = []
     denied_by_reason: dict[str, list[str]] = {}
     for other in cluster.hosts:
@@ -162,6 +172,7 @@ def test_agents_hold_no_private_key(host: Host, node: Node, cluster: Cluster) ->
     """The agent, which runs users' programs, has no SSH key for other hosts"""
     if node.has(Role.MASTER):
         pytest.skip("the host is a master, too")
+    # Print the public key for each of root's private keys that has no passphrase.
     search = host.run(
         "for key in ~root/.ssh/*; do grep -q 'PRIVATE KEY' \"$key\" 2>/dev/null || continue; "
         "ssh-keygen -y -P '' -f \"$key\" </dev/null; done"

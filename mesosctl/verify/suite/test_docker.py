@@ -1,7 +1,8 @@
-"""The checks that `mesosctl verify` runs for the Docker engine on every agent, and for its package repository.
+"""The checks that `mesosctl verify` runs for the Docker engine on every agent, and for the engine's package repository.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra).
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. With `when=CONDITION`, the test runs only if the cluster meets the condition. The fixture `host` runs commands on
+the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -20,6 +21,11 @@ TITLE = "Docker"
 
 
 def has_docker_engine(cluster: Cluster) -> bool:
+    """Whether the agents should have a Docker engine.
+
+    The setting `docker.source` says where the engine's packages come from. "docker" means Docker's own repository.
+    "auto" means the distribution's packages on Debian and Ubuntu, and Docker's repository on other systems.
+    """
     return cluster.docker.source != "none"
 
 
@@ -41,6 +47,7 @@ def test_engine_answers(host: Host) -> None:
 def test_registry_mirrors(host: Host, cluster: Cluster) -> None:
     """The running engine uses the declared registry mirrors"""
     loaded = host.check_output("docker info --format '{{range .RegistryConfig.Mirrors}}{{.}} {{end}}'").split()
+    # Docker reports each mirror with a trailing slash.
     missing = [mirror for mirror in cluster.docker.mirrors if f"{mirror}/" not in loaded]
     assert not missing, f"it does not use {', '.join(missing)}"
 
@@ -63,13 +70,17 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
     elif cluster.docker.source == "auto":
         pytest.skip("the engine is the distribution's own")
     else:
+        # List each of apt's package indexes as its URL, followed by "yes" if apt trusts the index.
         index_targets = host.check_output("apt-get indextargets --format '$(SITE) $(TRUSTED)' 'Created-By: Packages'")
         sources = [line for line in index_targets.splitlines() if line.startswith(address) and line.endswith(" yes")]
         assert sources, f"apt has no list of packages from {address} with a good signature"
 
 
 def assert_dnf_repository_verified(host: Host, address: str) -> None:
-    """Fail unless dnf has an enabled repository below `address`, and checks its signatures (dnf.conf(5))."""
+    """Fail unless dnf has an enabled repository whose URL starts with `address`.
+
+    Every such repository must also have signature checks switched on (`gpgcheck` in dnf.conf(5)).
+    """
     settings = configparser.ConfigParser(strict=False, interpolation=None)
     settings.read_string(host.check_output("cat /etc/yum.repos.d/*.repo"))
     repositories = [section for section in settings.values() if section.get("baseurl", "").startswith(address)]

@@ -1,8 +1,10 @@
 """The checks that `mesosctl verify` runs for each host's firewall, if mesosctl manages the firewall.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), `node`
-is the same host in the inventory, and `on(node)` connects to another host.
+Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
+hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
+
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster. `on(node)` opens an SSH connection from the machine that runs mesosctl to any node.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ def is_firewall_managed(cluster: Cluster) -> bool:
 @check(when=lambda cluster: is_firewall_managed(cluster) and len(cluster.hosts) > 1)
 def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on: Callable[[Node], Host]) -> None:
     """No firewall keeps the host from the servers that it needs"""
+    # Collect the ports that this host must reach, each with the role of the servers that listen on the port.
     ports = []
     if node.has(Role.ZOOKEEPER):
         ports += [(Role.ZOOKEEPER, cluster.zookeeper.peer_port), (Role.ZOOKEEPER, cluster.zookeeper.election_port)]
@@ -43,6 +46,7 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
             if server.name in down:
                 continue
 
+            # bash opens a TCP connection when it is told to open the path /dev/tcp/HOST/PORT.
             attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
             # "Connection refused" shows that the firewall let the attempt through. A closed port is not an error here,
             # because some ports are normally closed: only ZooKeeper's leader listens on the peer port.
@@ -71,7 +75,8 @@ def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
 @check(when=is_firewall_managed)
 def test_firewall_after_a_boot(host: Host) -> None:
     """firewalld has the cluster's rules, and will have them after a reboot"""
-    # mesosctl records each rule that it has added in this file, as: store (runtime or permanent), zone, ports, source.
+    # mesosctl writes a line `STORE ZONE PORTS SOURCE` to this file for each rule that it adds. STORE is "runtime" for
+    # firewalld's current rules, or "permanent" for the rules that firewalld loads at boot.
     records = host.run("cat /var/lib/mesosctl/firewall").stdout
     rules = re.findall(r"^(runtime|permanent) (\S+) (\S+) (\S+)$", records, re.MULTILINE)
     if not rules or host.run("firewall-cmd --state").rc != 0:

@@ -1,11 +1,12 @@
-"""The checks that `mesosctl verify` runs for high availability: the masters must elect one leader, and agree on it.
+"""The checks that `mesosctl verify` runs for high availability: the masters must agree on one elected leader.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
+once for the whole cluster.
 
-The fixture `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory. `ask`
-sends an HTTP GET to the service with a given role on one host. `ask_all` asks all hosts with that role, and returns the
-responses by host name.
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster. `ask(node, role, path)` sends an HTTP GET to the service with that role on that node.
+The function `ask_all` sends the request to all hosts with the role, and returns the responses by host name.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ def has_several_masters(cluster: Cluster) -> bool:
 def test_master_zookeeper(host: Host, cluster: Cluster) -> None:
     """The master is elected in the cluster's ZooKeeper"""
     flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", FLAG_PREFIX)
-    # The flag has either a ZooKeeper URL, or the path of a file with that URL.
+    # The flag `zk` is either a ZooKeeper URL, or the path of a file that contains the URL.
     configured = read_address_flag(host, flags.get("zk", ""))
     assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (
         "MESOS_zk leads elsewhere"

@@ -1,9 +1,9 @@
 """The checks that `mesosctl verify` runs for the ingress, the HAProxy that routes requests to apps by host name.
 
-They check that HAProxy answers, that its routes match Marathon's current apps, and that each route leads to a task.
+HAProxy must answer, its routes must match Marathon's current apps, and each route must lead to a task.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra).
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.verify.services import assert_restarts_on_exit, assert_running, as
 
 TITLE = "Ingress"
 UNUSED_HOST_NAME = "-.invalid"
-"""A host name that no app can have, so that the ingress itself answers a request for it."""
+"""A host name that no app can have. A request for this name gets the ingress's own error page."""
 
 
 @check(Role.INGRESS)
@@ -37,6 +37,7 @@ def test_ingress_answers(host: Host, cluster: Cluster) -> None:
     """HAProxy answers requests"""
     assert_running(host, "mesos-ingress")
     settings = cluster.settings(Ingress)
+    # The ingress also serves HTTPS if it has a source of certificates: a secured cluster's own CA, the user, or ACME.
     has_tls = cluster.secure or settings.certificates or settings.acme
     ports = [("http", settings.http_port)]
     if has_tls:
@@ -51,7 +52,8 @@ def test_ingress_answers(host: Host, cluster: Cluster) -> None:
 def test_ingress_follows_marathon(host: Host) -> None:
     """The ingress has Marathon's current routes"""
     assert_running(host, "mesos-ingress")
-    # `trouble` says why the service cannot keep the routes up to date. It is empty if all is well.
+    # The status field `trouble` says why the ingress cannot keep its routes up to date. The field is empty if all is
+    # well.
     trouble = json.loads(host.file("/run/mesos-ingress/status.json").content_string)["trouble"]
     assert not trouble, trouble
 
@@ -60,8 +62,8 @@ def test_ingress_follows_marathon(host: Host) -> None:
 def test_urls_lead_to_their_tasks(host: Host) -> None:
     """Each host name has its certificate, and leads to a task of its app"""
     assert_running(host, "mesos-ingress")
-    # The probe is a shell program that sends the ingress a request for each host name that it serves. `host` would only
-    # label the results, so it is left empty.
+    # Run a shell program that sends the ingress one test request (a probe) for each routed host name. The parser's
+    # argument `host` only labels the results, so the argument is left empty.
     output = host.run("sh -c %s", probe_clients.build_urls_program()).stdout
     probes = probe_clients.parse_url_results(host="", printed=output)
     failures = [probe.failure for probe in probes if probe.failure]

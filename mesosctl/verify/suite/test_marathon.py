@@ -1,11 +1,11 @@
-"""The checks that `mesosctl verify` runs for Marathon: it starts at boot, has one leader, and registers with Mesos.
+"""The checks that `mesosctl verify` runs for Marathon: its service, its leader, and its registration with Mesos.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. With `once=True`, the test runs only once for the whole cluster.
 
-The fixture `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory. `ask`
-sends an HTTP GET to the service with a given role on one host. `ask_all` asks all hosts with that role, and returns the
-responses by host name.
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster. `ask(node, role, path)` sends an HTTP GET to the service with that role on that node.
+The function `ask_all` sends the request to all hosts with the role, and returns the responses by host name.
 """
 
 from __future__ import annotations

@@ -2,11 +2,12 @@
 
 "The guide" below is docs/install-guide.md, which describes the manual installation that mesosctl automates.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
+once for the whole cluster.
 
-The fixture `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory. `ask`
-sends an HTTP GET to the service with a given role on one host.
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster. `ask(node, role, path)` sends an HTTP GET to the service with that role on that node.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def get_config_dir(cluster: Cluster) -> str:
 
 
 def list_zookeeper_servers(cluster: Cluster) -> list[str]:
-    """Return the sorted `host:port` of all ZooKeeper servers, as a zk:// URL lists them."""
+    """Return a sorted list with each ZooKeeper server as `host:port`, which is the form used in a zk:// URL."""
     return sorted(format_host_port(node, cluster.zookeeper.client_port) for node in cluster.with_role(Role.ZOOKEEPER))
 
 
@@ -63,7 +64,8 @@ def parse_zk_url(url: str) -> tuple[list[str], str]:
 def read_address_flag(host: Host, value: str) -> str:
     """Return the address that the flag `zk` or `master` specifies, given the flag's value.
 
-    A ZooKeeper URL with a password is kept in a file. The value is then `file://PATH`, and that file is read.
+    The value is normally the address itself. But a ZooKeeper URL with a password is kept in a file, and the value is
+    `file://PATH`. In that case the file's content is returned.
     """
     return str(host.check_output("cat %s", value.removeprefix("file://"))) if value.startswith("file://") else value
 
@@ -104,8 +106,8 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
         "containerizers": ",".join(agent.containerizers),
         **agent.flags,
     }
-    # Do not compare this flag. mesosctl may add variables to the declared ones, because Apache Mesos' executors need
-    # them for TLS.
+    # Do not compare this flag. mesosctl may add TLS variables for Apache Mesos' executors to the flag, so its value can
+    # differ from the inventory.
     expected.pop("executor_environment_variables", None)
 
     wrong = {name: actual.get(name, "") for name, value in expected.items() if actual.get(name, "") != value}
@@ -226,8 +228,9 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
 
 
 def require_active_agent(node: Node, cluster: Cluster, ask: Ask) -> Any:
-    """Return the leading master's JSON entry for the agent on `node`. Fails unless the agent is registered and
-    active.
+    """Return the leading master's JSON entry for the agent on `node`.
+
+    Fails unless the agent is registered and active.
     """
     agents = ask_leading_master(ask, cluster, "/slaves").json["slaves"]
     known = [agent for agent in agents if is_agent_of(node, agent, cluster)]
@@ -262,6 +265,8 @@ def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> N
     for kind, name in (("zone", node.zone), ("region", node.region)):
         assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"
 
+    # Collect the source of each of the agent's resources, reserved or not. An extra disk has a source such as {"mount":
+    # {"root": "/mnt/data"}}.
     resources = chain(state["unreserved_resources_full"], *state["reserved_resources_full"].values())
     sources = [resource.get("disk", {}).get("source", {}) for resource in resources]
     for disk in cluster.agent(node).disks:
@@ -273,6 +278,7 @@ def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> N
 @check(Role.AGENT, once=True)
 def test_agents_run_a_task(cluster: Cluster) -> None:
     """Every agent launches a task and serves its log, and Marathon's hosts reach its port"""
+    # A probe launches a test task on one agent. The probe's `verdict` is its result.
     probes = probe_agents(
         cluster,
         agents=cluster.with_role(Role.AGENT),

@@ -1,11 +1,13 @@
 """The checks that `mesosctl verify` runs for monitoring: Prometheus, the node exporter and Alertmanager.
 
-Prometheus must scrape every host and service, have working alert rules, and reach Alertmanager. These programs must
+Prometheus must scrape every host and service, have working alert rules, and reach Alertmanager. All three programs must
 also require a password.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), and
-`node` is the same host in the inventory.
+Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
+hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
+
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster.
 """
 
 from __future__ import annotations
@@ -35,7 +37,8 @@ def has_monitoring(cluster: Cluster) -> bool:
 def fetch_local(host: Host, cluster: Cluster, port: int, path: str, *, anonymous: bool = False) -> HttpAnswer:
     """Send an HTTP GET from the host to one of its own ports, and return the response.
 
-    Unless `anonymous` is set, the request logs in as the user who may read metrics, if the cluster has such a user.
+    The request carries the credentials of the metrics user, an account for reading metrics. No credentials are sent if
+    `anonymous` is set, or if the cluster has no such user.
     """
     password = access.metrics_password(cluster)
     login = Login(METRICS, password) if password and not anonymous else None
@@ -50,7 +53,7 @@ def fetch_body(host: Host, cluster: Cluster, port: int, path: str) -> str:
 
 
 def query_prometheus(host: Host, cluster: Cluster, path: str) -> Any:
-    """Return the field `data` of the response of the host's Prometheus to `/api/v1/PATH`."""
+    """Request `/api/v1/PATH` from the host's Prometheus, and return the response's field `data`."""
     return json.loads(fetch_body(host, cluster, cluster.settings(Monitoring).port, f"/api/v1/{path}"))["data"]
 
 
@@ -125,6 +128,7 @@ def test_alerts_reach_their_receivers(host: Host, cluster: Cluster) -> None:
     """Prometheus sends its alerts to Alertmanager, and no notification has failed lately"""
     assert_running(host, alertmanager.SERVICE)
     assert query_prometheus(host, cluster, "alertmanagers")["activeAlertmanagers"], "Prometheus knows no Alertmanager"
+    # One of mesosctl's Prometheus rules records this metric. A sample's `integration` is the channel, such as email.
     samples = query_prometheus(host, cluster, "query?query=mesosctl:failed_notifications!=0")["result"]
     failing = [f"{sample['metric']['integration']} on {sample['metric']['host']}" for sample in samples]
     assert not failing, f"these fail: {', '.join(failing)}; mesosctl alert test shows why"
@@ -133,7 +137,7 @@ def test_alerts_reach_their_receivers(host: Host, cluster: Cluster) -> None:
 @check(Role.MONITORING, when=sends_alerts)
 def test_alertmanager_needs_its_own_login(host: Host, cluster: Cluster) -> None:
     """Alertmanager refuses requests without a password, and the login for metrics"""
-    # Alertmanager has its own password, so it must also refuse the credentials of the metrics user.
+    # Alertmanager has its own password. It must therefore refuse both an anonymous request and the metrics user.
     for anonymous in (True, False):
         status = fetch_local(
             host, cluster, cluster.settings(Monitoring).alerts.port, "/api/v2/status", anonymous=anonymous

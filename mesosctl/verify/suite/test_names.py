@@ -1,10 +1,10 @@
 """The checks that `mesosctl verify` runs for service discovery, which the service `mesos-names` provides.
 
-That service gives Marathon's apps DNS names and virtual IP addresses (VIPs), for use by other tasks. A task's
-resolv.conf must lead to the service's resolver, and the DNS records must match Marathon's current apps.
+`mesos-names` gives Marathon's apps DNS names and virtual IP addresses (VIPs), so that tasks can reach the apps. A
+task's resolv.conf must list the service's DNS resolver, and the DNS records must match Marathon's current apps.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra).
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -23,14 +23,17 @@ from mesosctl.verify.services import assert_restarts_on_exit, assert_running, as
 TITLE = "Names"
 
 _RESOLVE_AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && getent ahosts leader.mesos"
-"""A shell command that resolves leader.mesos with the resolv.conf of tasks. It must run in its own mount namespace."""
+"""A shell command that mounts the tasks' resolv.conf over /etc/resolv.conf, and then resolves leader.mesos.
+
+The command must run in its own mount namespace, so that the host's other programs do not see the mount.
+"""
 
 
 def _read_reported_problems(host: Host) -> str:
     """Return the problems in the status file of `mesos-names` as one message, or "" if there are none.
 
-    After Marathon has restarted, the service needs a moment to find it again. So if the first problem could be caused
-    by an unreachable Marathon, the file is read again for up to five seconds.
+    After Marathon has restarted, `mesos-names` needs a moment to reconnect. So if the first problem could be caused by
+    an unreachable Marathon, the file is read again for up to five seconds.
     """
     for _ in range(10):
         problems = parse_findings(json.loads(host.file("/run/mesos-names/status.json").content_string))
@@ -67,8 +70,8 @@ def test_names_follow_marathon(host: Host) -> None:
 def test_tasks_reach_names_and_vips(host: Host, cluster: Cluster) -> None:
     """Command tasks, and the containers that are running, resolve a name and connect to a VIP"""
     assert_running(host, "mesos-names")
-    # The probe is a shell program that prints one result for each kind of client, such as a command task or a
-    # container. `host` would only label the results, so it is left empty.
+    # Run a shell program that prints one test result (a probe) for each kind of client, such as a command task or a
+    # container. The parser's argument `host` only labels the results, so the argument is left empty.
     output = host.run("sh -c %s", probe_clients.build_names_program(cluster)).stdout
     probes = probe_clients.parse_name_results(host="", printed=output)
     assert probes, "the probe has ended without a result"

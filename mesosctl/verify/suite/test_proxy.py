@@ -1,12 +1,14 @@
-"""The checks that `mesosctl verify` runs for the outbound HTTP proxy that the inventory declares.
+"""The checks that `mesosctl verify` runs for the outbound HTTP proxy.
 
 Each tool (login shells, wget, Docker, Maven, git, the package manager …) must use the proxy to reach the outside, and
 must connect to the cluster's own hosts directly. The tool name "profile" stands for login shells, which read
 /etc/profile.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), and
-`node` is the same host in the inventory.
+Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
+hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
+
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster.
 """
 
 from __future__ import annotations
@@ -84,8 +86,9 @@ def list_direct_hosts(cluster: Cluster) -> set[str]:
 def assert_proxy_urls(
     actual_urls: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")
 ) -> None:
-    """Fail unless `actual_urls` has the declared proxy for each of the `schemes`. The messages never show a
-    password.
+    """Fail unless `actual_urls` has the declared proxy for each of the `schemes`.
+
+    The failure messages never show a password.
     """
     for scheme, expected_url in get_expected_urls(cluster).items():
         if scheme in schemes:
@@ -120,8 +123,9 @@ def parse_variables(text: str) -> dict[str, str]:
 def run_query_program(host: Host, program: str) -> PrintedValues:
     """Run a shell program that reports values with `tell KEY VALUE`, and return those values by key.
 
-    `TELL` defines the shell function `tell`, which prints the line `$n KEY VALUE`. The prefix `$n` tells apart the
-    output of several programs. Only one program runs here, so the prefix is simply "-".
+    `TELL` defines the shell function `tell`, which prints the line `LABEL KEY VALUE`. LABEL is the value of the shell
+    variable `n`, and identifies the program when several programs share one output. Only one program runs here, so the
+    label is simply "-".
     """
     answer = PrintedValues("-")
     for line in host.check_output(f"n=-\n{TELL}{program}").splitlines():
@@ -130,11 +134,12 @@ def run_query_program(host: Host, program: str) -> PrintedValues:
 
 
 def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
-    """Fail if another file on the host overrides mesosctl's proxy settings for the tool `name`.
+    """Fail if a file that mesosctl did not write overrides the proxy settings for the tool `name`.
 
-    The message gives that file's path. The user could not easily find the cause otherwise, because mesosctl's own files
-    are correct and `mesosctl plan` shows nothing to change.
+    The failure message gives that file's path. Without the path, the user could not easily find the cause, because
+    mesosctl's own files are correct and `mesosctl plan` shows nothing to change.
     """
+    # For login shells, `with_environments` also reads the proxy variables that the shells really get.
     answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
     overrides = [
         override for override in proxy_overrides.parse_overrides(cluster.proxy, answer) if override.tool == name
@@ -179,8 +184,10 @@ def test_agent_proxy(host: Host, cluster: Cluster) -> None:
         raise AssertionError("; ".join(deviations))
 
 
-# For each URL in ADDRESSES, this script prints the URL and the first host that wget tries to reach. The sed pattern
-# covers the log messages of both wget and wget2. wget runs in an empty network namespace, so it never really connects.
+# This script prints each URL and the first host that wget tries to reach for the URL. The caller replaces the word
+# ADDRESSES with the URLs. The shell function `wget` runs the real wget from a clean login shell. `unshare -n` gives
+# wget an empty network namespace, so wget never really connects. sed then extracts the host from the debug log, and
+# knows the messages of both wget and wget2.
 WGET_TARGETS_SCRIPT = r"""
 data=$(mktemp -d)
 wget() {
@@ -194,9 +201,10 @@ rm -r "$data"
 
 
 def find_wget_targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
-    """Return, for each URL, the host that wget would connect to from a login shell, perhaps with a port.
+    """Return, for each URL, the host that wget would connect to from a login shell.
 
-    The result is empty if the tested host has no wget, or cannot create an empty network namespace for wget.
+    A value is either `host` or `host:port`. The result is empty if the tested host has no wget, or cannot create an
+    empty network namespace for wget.
     """
     if host.run("command -v wget && unshare -n true").rc != 0:
         return {}
@@ -315,7 +323,7 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         for scheme in expected_urls
         if scheme != "ftp"
     }
-    # Only the proxy for http is compared.
+    # git has only one proxy setting, `http.proxy`, for both http and https remotes. Only the http result is compared.
     assert_proxy_urls({**actual_urls, "https": actual_urls.get("https", "")}, cluster, schemes=("http",))
 
 
@@ -345,7 +353,7 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
         assert_proxy_urls(settings, cluster)
     else:
         conf = host.check_output("cat /etc/dnf/dnf.conf 2>/dev/null || cat /etc/yum.conf")
-        # The keys are the suffixes: "username" for `proxy_username`, and "" for `proxy` itself.
+        # Parse the `proxy…` settings. `proxy_username` gets the key "username", and `proxy` itself gets the key "".
         settings = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
         declared = cluster.proxy.https or cluster.proxy.http
         assert declared

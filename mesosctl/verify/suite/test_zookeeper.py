@@ -1,10 +1,11 @@
 """The checks that `mesosctl verify` runs for ZooKeeper: each server's configuration and service, and the quorum.
 
-Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
-role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
+role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
+once for the whole cluster.
 
-The fixture `host` runs commands on the tested host (testinfra), `node` is the same host in the inventory, and
-`on(node)` connects to another host.
+The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
+file that declares the cluster. `on(node)` returns an object like `host` for any node.
 """
 
 from __future__ import annotations
@@ -72,16 +73,16 @@ def query_all_modes(on: ConnectToNode, cluster: Cluster) -> dict[str, str]:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
-    # Ignore the client address, which may follow a semicolon.
+    # A line is `server.ID=HOST:PEER_PORT:ELECTION_PORT`. A semicolon and a client address may follow, and are ignored.
     listed = {name: value.partition(";")[0] for name, value in read_zoo_cfg(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
     expected = {f"server.{node.zookeeper_id}": format_server_line(node, cluster) for node in members}
 
-    # A standalone server needs no list of members.
+    # A standalone server needs no `server.ID` lines.
     if len(members) == 1 and not listed:
         return
-    # An inventory that lists its hosts by role (`has_role_lists`) declares no server ids, so we do not know which ids
-    # to expect. Compare only the addresses and ports.
+    # `has_role_lists` means that the inventory lists its hosts by role (`masters`, `agents` …). Such an inventory
+    # declares no server ids, so compare only the addresses and ports.
     if cluster.origins.has_role_lists:
         assert sorted(listed.values()) == sorted(expected.values()), f"it lists {listed}"
     else:
@@ -122,8 +123,8 @@ def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
         assert myid == str(node.zookeeper_id), f"it is {myid}"
         return
 
-    # An inventory that lists its hosts by role (`has_role_lists`) declares no ids. `myid` must then match the id that
-    # zoo.cfg gives this host.
+    # The inventory lists its hosts by role (`has_role_lists`), and therefore declares no ids. Compare `myid` with the
+    # id that zoo.cfg gives this host instead.
     assert myid.isdecimal(), f"it is {myid}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
         listed = read_zoo_cfg(host).get(f"server.{myid}", "").partition(";")[0]
@@ -148,6 +149,7 @@ def test_zookeeper_starts_again(host: Host) -> None:
 def test_zookeeper_runs(host: Host, cluster: Cluster) -> None:
     """ZooKeeper runs as its own user, with the declared heap, and may open the declared number of files"""
     assert_running(host, "zookeeper")
+    # Get the user and the command line of the oldest ZooKeeper process, as a list of words.
     process = host.check_output("ps -ww -o user:32=,args= -p $(pgrep -o -f org.apache.zookeeper.server)").split()
     user = process[0]
     assert user == cluster.zookeeper.user, f"it runs as {user}"
