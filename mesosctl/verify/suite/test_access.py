@@ -134,7 +134,7 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
 
     # A host may be configured to deny root a session. Such a host causes the check to be skipped. Any other failed
     # login makes the check fail.
-    faults: list[str] = []
+    unexplained_failures: list[str] = []
     denied_by_reason: dict[str, list[str]] = {}
     for other in cluster.hosts:
         if other.name not in failures:
@@ -145,9 +145,9 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
         elif key_result == "accepted":
             denied_by_reason.setdefault("the key is accepted, but root gets no session", []).append(other.name)
         else:
-            faults.append(f"{other.name} ({message})")
+            unexplained_failures.append(f"{other.name} ({message})")
 
-    assert not faults, f"not reached: {list_some(faults, 'hosts')}"
+    assert not unexplained_failures, f"not reached: {list_some(unexplained_failures, 'hosts')}"
     if denied_by_reason:
         where = "; ".join(f"{host_list(names, width=60)} ({setting})" for setting, names in denied_by_reason.items())
         pytest.skip(f"sshd refuses root's login on {where}, so the guide's start scripts do not work there")

@@ -46,9 +46,9 @@ def test_engine_answers(host: Host) -> None:
 @check(Role.AGENT, when=lambda cluster: has_docker_engine(cluster) and bool(cluster.docker.mirrors))
 def test_registry_mirrors(host: Host, cluster: Cluster) -> None:
     """The running engine uses the declared registry mirrors"""
-    loaded = host.check_output("docker info --format '{{range .RegistryConfig.Mirrors}}{{.}} {{end}}'").split()
+    active_mirrors = host.check_output("docker info --format '{{range .RegistryConfig.Mirrors}}{{.}} {{end}}'").split()
     # Docker reports each mirror with a trailing slash.
-    missing = [mirror for mirror in cluster.docker.mirrors if f"{mirror}/" not in loaded]
+    missing = [mirror for mirror in cluster.docker.mirrors if f"{mirror}/" not in active_mirrors]
     assert not missing, f"it does not use {', '.join(missing)}"
 
 

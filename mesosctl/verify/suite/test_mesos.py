@@ -260,17 +260,17 @@ def has_zones_or_disks(cluster: Cluster) -> bool:
 @check(Role.AGENT, when=has_zones_or_disks)
 def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent has the declared zone, region and disks, and its MOUNT disks are mounted"""
-    state = require_active_agent(node, cluster, ask)
-    domain = state.get("domain", {}).get("fault_domain", {})
+    agent_entry = require_active_agent(node, cluster, ask)
+    domain = agent_entry.get("domain", {}).get("fault_domain", {})
     for kind, name in (("zone", node.zone), ("region", node.region)):
         assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"
 
     # Collect the source of each of the agent's resources, reserved or not. An extra disk has a source such as {"mount":
     # {"root": "/mnt/data"}}.
-    resources = chain(state["unreserved_resources_full"], *state["reserved_resources_full"].values())
-    sources = [resource.get("disk", {}).get("source", {}) for resource in resources]
+    resources = chain(agent_entry["unreserved_resources_full"], *agent_entry["reserved_resources_full"].values())
+    disk_sources = [resource.get("disk", {}).get("source", {}) for resource in resources]
     for disk in cluster.agent(node).disks:
-        assert any(source.get(disk.type) == {"root": disk.path} for source in sources), f"it lacks {disk.path}"
+        assert any(source.get(disk.type) == {"root": disk.path} for source in disk_sources), f"it lacks {disk.path}"
         if disk.type is DiskType.MOUNT:
             assert host.run("mountpoint -q %s", disk.path).rc == 0, f"{disk.path} is not mounted"
 

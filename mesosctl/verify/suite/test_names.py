@@ -62,8 +62,8 @@ def test_leader_resolves_for_tasks(host: Host) -> None:
 def test_names_follow_marathon(host: Host) -> None:
     """The resolver has Marathon's current names, and containers can reach it"""
     assert_running(host, "mesos-names")
-    trouble = _read_reported_problems(host)
-    assert not trouble, trouble
+    problems = _read_reported_problems(host)
+    assert not problems, problems
 
 
 @check(Role.NAMES)

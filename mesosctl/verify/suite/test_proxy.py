@@ -64,11 +64,11 @@ def reveal_password(password: Secret) -> str:
 
 def format_proxy_url(cluster: Cluster, proxy: ProxyUrl) -> str:
     """Return the proxy's URL with its credentials, as in the environment variables (RFC 3986, 3.2.1)."""
-    login = ""
+    credentials = ""
     if cluster.proxy.username:
         password = f":{quote(reveal_password(cluster.proxy.password), safe='')}" if cluster.proxy.password else ""
-        login = f"{quote(cluster.proxy.username, safe='')}{password}@"
-    return f"{proxy.scheme}://{login}{bracket_ipv6(proxy.host)}:{proxy.port}"
+        credentials = f"{quote(cluster.proxy.username, safe='')}{password}@"
+    return f"{proxy.scheme}://{credentials}{bracket_ipv6(proxy.host)}:{proxy.port}"
 
 
 def get_expected_urls(cluster: Cluster) -> dict[str, str]:
@@ -93,8 +93,10 @@ def assert_proxy_urls(
     for scheme, expected_url in get_expected_urls(cluster).items():
         if scheme in schemes:
             actual_url = actual_urls.get(scheme, "").rstrip("/")
-            without_login = URL_CREDENTIALS.sub("//", actual_url) or "no proxy"
-            assert without_login == URL_CREDENTIALS.sub("//", expected_url), f"{scheme} goes to {without_login}"
+            without_credentials = URL_CREDENTIALS.sub("//", actual_url) or "no proxy"
+            assert without_credentials == URL_CREDENTIALS.sub("//", expected_url), (
+                f"{scheme} goes to {without_credentials}"
+            )
             assert actual_url == expected_url, f"{scheme} goes to the proxy with a different login, or none"
 
 
@@ -304,8 +306,10 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
                 values = active_proxies.get(scheme, {})
                 endpoint = f"{values.get('host')}:{values.get('port', '8080')}" if values else "no proxy"
                 assert endpoint == f"{declared.host}:{declared.port}", f"{scheme} goes to {endpoint}"
-                login = values.get("username", ""), values.get("password", "")
-                assert login == get_credentials(cluster), f"{scheme} goes to the proxy with a different login, or none"
+                credentials = values.get("username", ""), values.get("password", "")
+                assert credentials == get_credentials(cluster), (
+                    f"{scheme} goes to the proxy with a different login, or none"
+                )
 
 
 @check(when=configures_tool("git"))
@@ -338,8 +342,8 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
     configured = host.run("sed -n 's/^[[:space:]]*gitProxy *= *//p' /etc/gitconfig").stdout.replace('"', "").split("\n")
     assert "/usr/bin/gitproxy" in configured, "git is not configured to use it"
     if cluster.proxy.username:
-        login = host.check_output("cat /etc/gitproxy.auth")
-        assert login == ":".join(get_credentials(cluster)), "gitproxy has a different login"
+        credentials = host.check_output("cat /etc/gitproxy.auth")
+        assert credentials == ":".join(get_credentials(cluster)), "gitproxy has a different login"
 
 
 @check(when=configures_tool("packages"))
@@ -362,8 +366,8 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
         if settings.get("", "").rstrip("/") == format_proxy_url(cluster, declared):
             return
         assert settings.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"
-        login = (settings.get("username", ""), settings.get("password", ""))
-        assert login == get_credentials(cluster), "dnf sends a different name or password to the proxy"
+        credentials = (settings.get("username", ""), settings.get("password", ""))
+        assert credentials == get_credentials(cluster), "dnf sends a different name or password to the proxy"
 
 
 @check(when=configures_tool("sudo"))

@@ -61,13 +61,13 @@ def query_all_modes(on: ConnectToNode, cluster: Cluster) -> dict[str, str]:
 
     The mode is "" for a server that is unreachable or not serving.
     """
-    by_host = {}
+    modes = {}
     for node in cluster.with_role(Role.ZOOKEEPER):
         try:
-            by_host[node.name] = query_server_mode(on(node), cluster)
+            modes[node.name] = query_server_mode(on(node), cluster)
         except TransportError:
-            by_host[node.name] = ""
-    return by_host
+            modes[node.name] = ""
+    return modes
 
 
 @check(Role.ZOOKEEPER)
@@ -75,11 +75,11 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
     # A line is `server.ID=HOST:PEER_PORT:ELECTION_PORT`. A semicolon and a client address may follow, and are ignored.
     listed = {name: value.partition(";")[0] for name, value in read_zoo_cfg(host).items() if name.startswith("server.")}
-    members = cluster.with_role(Role.ZOOKEEPER)
-    expected = {f"server.{node.zookeeper_id}": format_server_line(node, cluster) for node in members}
+    servers = cluster.with_role(Role.ZOOKEEPER)
+    expected = {f"server.{node.zookeeper_id}": format_server_line(node, cluster) for node in servers}
 
     # A standalone server needs no `server.ID` lines.
-    if len(members) == 1 and not listed:
+    if len(servers) == 1 and not listed:
         return
     # `has_role_lists` means that the inventory lists its hosts by role (`masters`, `agents` …). Such an inventory
     # declares no server ids, so compare only the addresses and ports.
