@@ -41,11 +41,11 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
     seen_os_and_upgrades: set[object] = set()
 
     for host in hosts:
-        facts = run.facts.get(host.name)
         has_packages = bool(_select_package_resources(resources[host.name]))
+        facts = run.facts.get(host.name) if has_packages else None
         # `facts.packages` predicts which packages the installation would upgrade. This prediction is gathered only on
         # request, and `Extra.PACKAGES.is_in` says whether it is there. A host without a prediction does not wait.
-        if not has_packages or not facts or not Extra.PACKAGES.is_in(facts):
+        if not facts or not Extra.PACKAGES.is_in(facts):
             first.append(host)
             continue
 

@@ -240,10 +240,10 @@ def test_render_writes_files_once_whose_copies_would_fill_the_disk(
     assert all(path.stat().st_nlink == 1 for path in copies), "who edits one changes no other"
     size = copies[0].stat().st_size
     module = importlib.import_module("mesosctl.operations.setup.file_trees")
-    monkeypatch.setattr(module, "COPIES", 5 * size - 1)
+    monkeypatch.setattr(module, "MAX_CHARACTERS_OF_COPIES", 5 * size - 1)
     assert found("--force") == (directory / "_shared/etc/hosts.block-hosts",)
     assert list((directory / "a1").rglob("mesos-agent-env.sh")), "small files stay with their host"
-    monkeypatch.setattr(module, "COPIES", 5 * size)
+    monkeypatch.setattr(module, "MAX_CHARACTERS_OF_COPIES", 5 * size)
     assert sorted(found("--force")) == sorted(copies)
 
 

@@ -59,7 +59,7 @@ def test_a_hold_that_never_expires_is_not_green():
 
 def test_the_hold_of_a_running_backup_is_only_listed():
     status = status_from(answer_with_a_held_database(60))
-    assert ([app.cause for app in status.troubled], status.green, causes(status)) == (["held"], True, [])
+    assert ([app.cause for app in status.troubled_apps], status.green, causes(status)) == (["held"], True, [])
 
 
 def test_with_an_earlier_marathon_only_doctor_reports_a_hold():

@@ -34,7 +34,7 @@ class FakeElection:
     def __init__(self) -> None:
         self.leader: MasterInfo | None = None
         self.leads = False
-        self.valid = True
+        self.has_valid_lease = True
         self.changed = asyncio.Event()
 
     def say(self, leader: MasterInfo | None) -> None:
@@ -167,7 +167,7 @@ def test_a_leader_that_may_be_one_no_longer_stops_before_it_answers(monkeypatch:
         if how == "deposed":
             election.leader, election.leads = OTHER, False
         else:
-            election.valid = False
+            election.has_valid_lease = False
         with pytest.raises(StoppedError):
             leading.guard()
         assert (await ask("/state"))[0] == 500

@@ -52,7 +52,7 @@ def test_an_interrupted_turn_is_finished_first():
 
 def test_an_app_with_a_volume_is_announced_but_not_refused():
     planned = turn("a1", draining(volume_sizes=[16]))
-    assert (planned.down, list(planned.find_refusals())) == (["/app"], [])
+    assert (planned.apps_losing_pinned_instances, list(planned.find_refusals())) == (["/app"], [])
 
 
 @pytest.mark.parametrize(("free", "refused"), [(1.0, []), (0.5, ["no-room"])])

@@ -232,7 +232,7 @@ def _reserve(cluster: Cluster) -> None:
         agent = master.state.agents.get(agent_id)
         if agent is None:
             return
-        dynamic = agent.total.filter(lambda kind: kind.is_dynamically_reserved and not kind.volume)
+        dynamic = agent.total.filter(lambda kind: kind.is_dynamically_reserved and not kind.is_persistent_volume)
         disk, volumes = dynamic.select_by_name("disk"), agent.total.persistent_volumes()
         choice = world.random.random()
         if volumes and choice < 0.4:
