@@ -126,7 +126,7 @@ def perform(
         assert lock
         writer = ClusterWriter.from_reader(context, lock=lock, change_log=change_log, watch_apps=watch_apps)
         outcome = _apply_plan(operation, plan, writer)
-        _confirm_outcome(plan, outcome, writer, dependents)
+        _verify_outcome(plan, outcome, writer, dependents)
         return Performed(plan, outcome)
 
 
@@ -410,7 +410,7 @@ def _store_cluster_locally(context: ClusterWriter) -> None:
         context.events.warn(f"warning: {error}")
 
 
-def _confirm_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, dependents: Dependents) -> None:
+def _verify_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, dependents: Dependents) -> None:
     """Wait until the apps that worked before the operation work again, or else raise MesosctlError.
 
     Also prepare the command's final warnings. Does nothing after a failure or Ctrl-C.

@@ -43,7 +43,7 @@ Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 """A function that returns the resources (files, blocks of lines, commands) that a host must have."""
 
 
-def _install_keys_and_purge_revoked(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _build_install_and_purge_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install the cluster's keys, and delete revoked keys from all accounts.
 
     The keys are installed for root, and for the account that mesosctl logs in to.
@@ -69,7 +69,7 @@ def _drop_colleague_keys(cluster: Cluster) -> Cluster:
     return replace(cluster, keys=replace(cluster.keys, colleagues=()))
 
 
-def _purge_revoked_only(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _build_purge_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that delete revoked keys in all accounts, without installing any key."""
     return [
         *build_operator_key_cleanup(cluster, host, facts),
@@ -77,9 +77,9 @@ def _purge_revoked_only(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
     ]
 
 
-PUSH_STEPS = [Step(ACCESS, _install_keys_and_purge_revoked)]
+PUSH_STEPS = [Step(ACCESS, _build_install_and_purge_resources)]
 """The steps that install the keys, including the other operators' keys, and delete revoked keys."""
-REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_install_keys_and_purge_revoked))]
+REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_build_install_and_purge_resources))]
 """Like `PUSH_STEPS`, but without installing the other operators' keys."""
 TRIAL_STEPS = [Step(ACCESS, _without_colleagues(build_own_resources))]
 """The steps that install staged keys for a test login.
@@ -87,7 +87,7 @@ TRIAL_STEPS = [Step(ACCESS, _without_colleagues(build_own_resources))]
 These steps touch only root and the account that mesosctl logs in to. If they touched all accounts, one unwritable file
 in another account would stop the rotation, and the old keys would stay in use.
 """
-REMOVAL_STEPS = [Step(ACCESS, _purge_revoked_only)]
+REMOVAL_STEPS = [Step(ACCESS, _build_purge_resources)]
 """The steps that only delete revoked keys."""
 
 

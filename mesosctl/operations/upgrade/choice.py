@@ -125,7 +125,7 @@ def collect_warnings(packages: Versions) -> dict[str, list[str]]:
         host_notes = [
             f"a rollback cannot reinstall {package.name} {package.installed}: the package sources no longer have it"
             for package in host.changes
-            if not package.can_return
+            if not package.installed_is_offered
         ]
         # `unread` is the error message if a package source could not be read.
         if host.unread:

@@ -48,7 +48,7 @@ class PackageVersion:
         return self.wanted not in ("", self.installed)
 
     @property
-    def can_return(self) -> bool:
+    def installed_is_offered(self) -> bool:
         """Whether the package sources still have the installed version, so that a rollback could return to it."""
         return self.installed in self.offered
 

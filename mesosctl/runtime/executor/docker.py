@@ -121,7 +121,7 @@ class DockerProgram(CommandProgram):
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
-        self._docker = DockerProcess(_read_place(environment), self._executor, self.spawn)
+        self._docker = DockerProcess(_read_container_settings(environment), self._executor, self.spawn)
 
     def start(self, task: TaskInfo) -> None:
         self._docker.start(task)
@@ -149,7 +149,7 @@ class DockerProgram(CommandProgram):
 
 async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     """Run a framework's executor in its container, and return its exit status."""
-    settings = _read_place(environment)
+    settings = _read_container_settings(environment)
     info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR_VARIABLE].encode())
     command = info.command or CommandInfo(shell=False)
     # The custom executor needs Mesos' variables to reach the agent. `mapped_sandbox` is the sandbox's path inside the
@@ -163,7 +163,7 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     return os.waitstatus_to_exitcode(ended.status)
 
 
-def _read_place(environment: Mapping[str, str]) -> ContainerSettings:
+def _read_container_settings(environment: Mapping[str, str]) -> ContainerSettings:
     """Decode the container settings that the agent has put into the environment."""
     return msgspec.json.decode(environment[DOCKER_SETTINGS_VARIABLE], type=ContainerSettings)
 

@@ -220,14 +220,14 @@ class MemoryIsolator(CgroupIsolator):
         if self._main.version == 2:
             if first or self._would_raise_limit(container_id, amount, "memory.max"):
                 self._main.write(container_id, "memory.max", "max" if amount is None else amount)
-                if self._has_swap_limit(container_id, "memory.swap.max", first=first):
+                if self._should_set_swap_limit(container_id, "memory.swap.max", first=first):
                     self._main.write(container_id, "memory.swap.max", "max" if amount is None else amount)
             return
 
         self._main.write(container_id, "memory.soft_limit_in_bytes", max(held.memory, MIN_MEMORY))
         if first or self._would_raise_limit(container_id, amount, "memory.limit_in_bytes"):
             limits = [("memory.limit_in_bytes", -1 if amount is None else amount)]
-            if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
+            if self._should_set_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
                 # The memsw limit is for memory and swap together. Allow as much swap as memory.
                 limits.append(("memory.memsw.limit_in_bytes", -1 if amount is None else 2 * amount))
             # The kernel requires the memsw limit to be at least the memory limit at all times. So when both are raised,
@@ -237,7 +237,7 @@ class MemoryIsolator(CgroupIsolator):
             for name, value in limits:
                 self._main.write(container_id, name, value)
 
-    def _has_swap_limit(self, container_id: str, file_name: str, *, first: bool) -> bool:
+    def _should_set_swap_limit(self, container_id: str, file_name: str, *, first: bool) -> bool:
         """Check whether the swap limit in the cgroup file `file_name` should be set for a container.
 
         For a new container, `limit_swap` decides. A running container gets a new swap limit only if it already has a

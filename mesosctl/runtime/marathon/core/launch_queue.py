@@ -85,7 +85,7 @@ from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
-_Attempts = Generator[None, None, bool]
+_PlacementSearch = Generator[None, None, bool]
 """A generator that tries to place something on an offer, and returns whether it succeeded.
 
 It yields after each candidate that does not fit, because thousands may be waiting.
@@ -522,7 +522,7 @@ class Launcher:
                 confirmed = _replace(instance, agent=remaining.agent, reservation=reservation, spare=None)
             self._instances.put(confirmed, quiet=True)
 
-    def _place_one(self, use: _OfferUse) -> _Attempts:
+    def _place_one(self, use: _OfferUse) -> _PlacementSearch:
         """Add one spare, instance or job run to an offer, in that order of priority. Return whether anything fitted."""
         if self._reserve_next_spare(use):
             return True
@@ -575,7 +575,7 @@ class Launcher:
         if self._instances.needing_site:
             self._want_offers()
 
-    def _launch_next_instance(self, use: _OfferUse) -> _Attempts:
+    def _launch_next_instance(self, use: _OfferUse) -> _PlacementSearch:
         """Try the waiting apps on an offer until an app launches an instance. Return whether that happened.
 
         An app that has been tried is taken out of `use.turns`. `_launch` puts the app back if it should be tried again.
@@ -685,7 +685,7 @@ class Launcher:
         if self._resolve_secrets(app) is not None:
             self.enqueue(app)
 
-    def _launch_job(self, use: _OfferUse) -> _Attempts:
+    def _launch_job(self, use: _OfferUse) -> _PlacementSearch:
         """Launch one run of a job on what the apps have left of an offer, and return whether one fitted."""
         if not use.suits_jobs or use.is_full:
             return False

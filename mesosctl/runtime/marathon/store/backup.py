@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote, unquote
 
-from mesosctl.runtime.marathon.store.records import is_key
+from mesosctl.runtime.marathon.store.records import is_backup_key
 from mesosctl.runtime.stored_data import UnknownFormatError
 from mesosctl.shared.durable_folders import sync_folder
 
@@ -78,7 +78,7 @@ def read_backup(path: str) -> dict[str, bytes]:
     if checksum.startswith("sha256:"):
         if checksum != _compute_checksum(values):
             raise tarfile.ReadError(f"{path} is damaged: its checksum does not match")
-    elif not values or not all(map(is_key, values)):
+    elif not values or not all(map(is_backup_key, values)):
         raise tarfile.ReadError(f"{path} is not a backup of Marathon")
     return values
 

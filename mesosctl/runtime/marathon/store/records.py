@@ -154,7 +154,7 @@ def decode_value(value: bytes, kind: type[T]) -> T:
     return msgspec.json.decode(text, type=kind)
 
 
-def is_key(name: str) -> bool:
+def is_backup_key(name: str) -> bool:
     """Return whether a name can occur as a key in a backup. Every key of the store can, except `handover`."""
     prefixes = (APP, POD, GROUP, CHANGE, INSTANCE, DEPLOYMENT, FAILURE, HISTORY, SECRET, JOB, JOB_STATE, JOBS_CURRENT)
     return name in (FRAMEWORK, SUBSCRIBERS) or name.startswith(prefixes)
