@@ -189,7 +189,8 @@ class MovingCluster:
         if error := self._step():
             raise error
         instance, step = path.split("/")[-2:]
-        answer = self._serve(step.replace("-", "_"), instance, body)
+        handler = "mark_filled" if step == "filled" else step.replace("-", "_")
+        answer = self._serve(handler, instance, body)
         if error := self._step():
             raise error
         return answer
