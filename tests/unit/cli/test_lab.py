@@ -209,7 +209,7 @@ def test_an_engine_ends_when_its_start_is_interrupted(monkeypatch: pytest.Monkey
     dockerd.write_text("#!/bin/sh\nexec /bin/sleep 100\n")
     dockerd.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    for name in ("DATA", "RUN", "MACHINE_STATE"):
+    for name in ("DATA_DIR", "RUN_DIR", "MACHINE_STATE"):
         monkeypatch.setattr(docker, name, tmp_path)
     monkeypatch.setattr(docker, "SOCKET", tmp_path / "socket")
     started: list[subprocess.Popen[bytes]] = []
