@@ -16,6 +16,10 @@ from tests import bystanders
 from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
 
+# The commit from which the tests upgrade a cluster, and its version.
+LAST_RELEASE = "3bb6fc76"
+LAST_VERSION = "0.6.0"
+
 
 @contextmanager
 def cluster_of(

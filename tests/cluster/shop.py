@@ -77,6 +77,10 @@ class Customers:
         except (OSError, http.client.HTTPException) as error:
             return Answer(path, time.time(), None, repr(error))
 
+    def list_confirmed_orders(self) -> set[str]:
+        """Return the items whose order the shop has confirmed, and which its database must therefore keep."""
+        return {order.path.removeprefix("/orders/") for order in self.orders if order.status == 200}
+
     def _connect(self) -> ssl.SSLSocket:
         context = ssl.create_default_context(cafile=self.authority)
         errors = []

@@ -87,18 +87,14 @@ def killed_while_copying(cluster, *arguments):
         process.kill()
 
 
-def committed(customers):
-    return {order.path.removeprefix("/orders/") for order in customers.orders if order.status == 200}
-
-
 def stored(customers):
     eventually(lambda: customers.ask("GET", "/orders").status == 200, 120)
     return set(customers.ask("GET", "/orders").text.split())
 
 
 def take_more_orders(customers):
-    before = len(committed(customers))
-    eventually(lambda: len(committed(customers)) >= before + 20, 120)
+    before = len(customers.list_confirmed_orders())
+    eventually(lambda: len(customers.list_confirmed_orders()) >= before + 20, 120)
 
 
 def outages(customers):
@@ -147,9 +143,9 @@ def test_no_committed_row_is_lost_with_its_host_or_with_all_hosts(cluster, tmp_p
         (volume,) = cluster.report("volume", "list")["volumes"]
         assert volume["host"] == "h3"
         assert cluster.sh("h3", "ps -o uid= -C postgres | sort -u").strip() not in ("", "0")
-        after_move = committed(customers)
+        after_move = customers.list_confirmed_orders()
         lost_in_move = after_move - stored(customers)
-        before_backup = committed(customers)
+        before_backup = customers.list_confirmed_orders()
         with timed("backup", seconds):
             print(cluster.mesosctl("backup", "--volumes", *backup).stdout)
         take_more_orders(customers)
@@ -171,6 +167,6 @@ def test_no_committed_row_is_lost_with_its_host_or_with_all_hosts(cluster, tmp_p
         print(f"| {step} | {took / 60:.1f} |")
     print(f"rows lost in the move: {len(lost_in_move)} of {len(after_move)}")
     print(f"rows lost that were committed before the backup: {len(before_backup - rows)} of {len(before_backup)}")
-    print(f"rows lost that were committed after it: {len(committed(customers) - before_backup - rows)}")
+    print(f"rows lost that were committed after it: {len(customers.list_confirmed_orders() - before_backup - rows)}")
     assert not lost_in_move
     assert before_backup <= rows

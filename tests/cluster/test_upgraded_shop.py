@@ -1,6 +1,6 @@
 """The shop of the last release goes through an upgrade, a rollback, a second upgrade and a restore.
 
-Customers place orders all the while. `pytest -s` shows how long each step took, and how many orders failed during it.
+Customers place orders all the while. `pytest -s` shows how long each step took, and which orders failed during it.
 Some may fail, because the database's VIP pauses while an agent's `mesos-names` restarts.
 """
 
@@ -19,15 +19,13 @@ import pytest
 from mesosctl import __version__
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import initialize, released
+from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
 from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
 from tests.conftest import temporary_lab
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
-LAST_RELEASE = "3bb6fc76"
-LAST_VERSION = "0.6.0"
 SERVER = "zookeeper master marathon agent"
 ROLES = {"h1": f"{SERVER} ingress", "h2": SERVER, "h3": SERVER}
 LIST_CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
@@ -61,10 +59,6 @@ def list_tasks(cluster: Cluster) -> set[str]:
     return task_ids | containers
 
 
-def list_confirmed_orders(customers: Customers) -> set[str]:
-    return {order.path.removeprefix("/orders/") for order in customers.orders if order.status == 200}
-
-
 @contextmanager
 def losing_nothing(step: str, cluster: Cluster, customers: Customers, *, ends_with_version: str) -> Iterator[None]:
     """Assert that the block keeps every task running, and that the database then has every confirmed order."""
@@ -80,11 +74,13 @@ def losing_nothing(step: str, cluster: Cluster, customers: Customers, *, ends_wi
     cluster.green_status()
     assert list_tasks(cluster) == tasks
 
-    confirmed_so_far = len(list_confirmed_orders(customers))
-    eventually(lambda: len(list_confirmed_orders(customers)) >= confirmed_so_far + 20)
-    confirmed = list_confirmed_orders(customers)
+    confirmed_so_far = len(customers.list_confirmed_orders())
+    eventually(lambda: len(customers.list_confirmed_orders()) >= confirmed_so_far + 20)
+    confirmed = customers.list_confirmed_orders()
     assert confirmed <= set(customers.ask("GET", "/orders").text.split())
     print(f"{step}: {seconds:.0f} s, {len(failed(orders))} of {len(orders)} orders failed, {len(confirmed)} rows kept")
+    for order in failed(orders):
+        print(f"    at {time.strftime('%T', time.localtime(order.at))}: {order.status} {order.text.strip()!r}")
 
 
 @pytest.mark.timeout(1800)

@@ -17,7 +17,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import initialize, released
+from tests.cluster.labs import LAST_RELEASE, initialize, released
 from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 from tests.site_table import GATE
@@ -25,7 +25,6 @@ from tests.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 
-LAST_RELEASE = "3bb6fc76"
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}
 INSTALLED = "readlink /opt/mesos/current; cat /usr/local/etc/mesos/mesos-agent-env.sh"
 TRUSTED = "cat /etc/zookeeper/conf/truststore.pem"
