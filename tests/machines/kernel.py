@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 
 FIRST_WITH_SECCOMP = (6, 16)
+PAD_REGISTERS = Path(__file__).with_name("pad_registers.c")
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,13 @@ class Kernel:
             # Without `gro`, the driver truncates large packets, and transfers stall.
             return ["seccomp=on", f"vec0:transport=tap,ifname={tap},mac={mac_address},gro=1"]
         return [f"eth0=tuntap,{tap},{mac_address}"]
+
+    def prepare_environment(self, library: Path) -> dict[str, str]:
+        """Return the variables that this kernel needs. An old kernel needs pad_registers.c, compiled to `library`."""
+        if self.is_recent:
+            return {}
+        subprocess.run(["gcc", "-O2", "-Wall", "-shared", "-fPIC", "-o", library, PAD_REGISTERS], check=True)
+        return {"LD_PRELOAD": str(library)}
 
 
 @cache

@@ -67,10 +67,15 @@ class Machine:
             *("con=null", "con0=null,fd:2", "ssl=null"),
             *arguments,
         ]
+        environment = {
+            "PATH": os.environ["PATH"],
+            "TMPDIR": str(SHARED_MEMORY),
+            **kernel.prepare_environment(self._folder / f"{self.name}.so"),
+        }
         with self.console.open("ab") as console:
             self._process = subprocess.Popen(
                 command,
-                env={"PATH": os.environ["PATH"], "TMPDIR": str(SHARED_MEMORY)},
+                env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=console,
