@@ -106,12 +106,15 @@ def install(desk: Desk) -> None:
     Desk(desk.folder, {**desk.environment, "HOME": str(Path.home())}).type(INSTALL)
 
 
-def bootstrap_and_start(desk: Desk, site: Site) -> None:
+def bootstrap_and_start(desk: Desk, site: Site, max_log_lines: int = 100) -> None:
     screen = desk.type(BOOTSTRAP)
     assert f"Are these {len(site.lab.hosts)} fingerprints correct?" in screen
     for said in ("Preflight checks of 5 new hosts passed.", "changes on 5 hosts"):
         assert said in screen
-    assert len(screen.partition("Make these changes?")[2].splitlines()) <= 100
+
+    # Only slow steps are reported as in progress, so the number of those lines depends on the machine.
+    log = [line for line in screen.partition("Make these changes?")[2].splitlines() if "in progress on" not in line]
+    assert len(log) <= max_log_lines
     assert re.search(r"status \S+: green", desk.type(START))
 
 
@@ -234,7 +237,8 @@ def test_the_same_file_works_on_the_rhel_family(site: Site, desk: Desk, tmp_path
             + f"docker: {{repository: 'http://{server}/docker'}}\nzookeeper: {{mirror: 'http://{server}/apache'}}\n"
             + "selinux: disabled\n"
         )
-        bootstrap_and_start(desk, site)
+        # These hosts also get Docker's repository, ZooKeeper's tarball and a setting for SELinux.
+        bootstrap_and_start(desk, site, max_log_lines=110)
         assert mirrors.way("/rocky/") == "proxy"
         verify(desk, site)
         run_nginx(desk, site)
