@@ -20,6 +20,7 @@ from testinfra.host import Host
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.vault import METRICS
+from mesosctl.support.polling import retry, wait_until
 from mesosctl.tasks.monitoring import access, alertmanager
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.transport.http import HttpAnswer, Login
@@ -28,6 +29,12 @@ from mesosctl.verify.http import fetch
 from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot
 
 TITLE = "Monitoring"
+
+DISCOVERY_TIMEOUT = 10.0
+"""How many seconds a check waits for Prometheus to list its targets or its Alertmanagers.
+
+After a start or a reload, Prometheus reports that it is ready about five seconds before it updates these lists.
+"""
 
 
 def has_monitoring(cluster: Cluster) -> bool:
@@ -57,6 +64,15 @@ def query_prometheus(host: Host, cluster: Cluster, path: str) -> Any:
     return json.loads(fetch_body(host, cluster, cluster.settings(Monitoring).port, f"/api/v1/{path}"))["data"]
 
 
+def fetch_targets(host: Host, cluster: Cluster) -> Any:
+    """Return the targets that the host's Prometheus scrapes. Fails unless they include every host of the cluster."""
+    targets = query_prometheus(host, cluster, "targets?state=active")["activeTargets"]
+    known_hosts = {target["labels"]["host"] for target in targets}
+    missing = [other.name for other in cluster.hosts if other.name not in known_hosts]
+    assert not missing, f"it does not know {', '.join(missing)}"
+    return targets
+
+
 @check(when=has_monitoring)
 def test_node_exporter(host: Host, cluster: Cluster) -> None:
     """The node exporter starts with the host, and shows the host's metrics"""
@@ -78,10 +94,7 @@ def test_prometheus_starts_with_the_host(host: Host) -> None:
 def test_prometheus_reads_every_target(host: Host, node: Node, cluster: Cluster) -> None:
     """Prometheus reads the metrics of every host and service"""
     assert_running(host, "mesos-prometheus")
-    targets = query_prometheus(host, cluster, "targets?state=active")["activeTargets"]
-    hosts = {target["labels"]["host"] for target in targets}
-    missing = [other.name for other in cluster.hosts if other.name not in hosts]
-    assert not missing, f"it does not know {', '.join(missing)}"
+    targets = retry(lambda: fetch_targets(host, cluster), on=(AssertionError,), timeout=DISCOVERY_TIMEOUT, interval=1)
 
     down = [
         f"{target['labels']['job']} on {target['labels']['host']}" for target in targets if target["health"] == "down"
@@ -127,7 +140,12 @@ def test_alertmanager_starts_with_the_host(host: Host) -> None:
 def test_alerts_reach_their_receivers(host: Host, cluster: Cluster) -> None:
     """Prometheus sends its alerts to Alertmanager, and no notification has failed lately"""
     assert_running(host, alertmanager.SERVICE)
-    assert query_prometheus(host, cluster, "alertmanagers")["activeAlertmanagers"], "Prometheus knows no Alertmanager"
+    assert wait_until(
+        lambda: query_prometheus(host, cluster, "alertmanagers")["activeAlertmanagers"],
+        timeout=DISCOVERY_TIMEOUT,
+        interval=1,
+    ), "Prometheus knows no Alertmanager"
+
     # One of mesosctl's Prometheus rules records this metric. A sample's `integration` is the channel, such as email.
     samples = query_prometheus(host, cluster, "query?query=mesosctl:failed_notifications!=0")["result"]
     failing = [f"{sample['metric']['integration']} on {sample['metric']['host']}" for sample in samples]
