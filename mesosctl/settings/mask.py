@@ -55,6 +55,8 @@ KEY_BODY_LINE = re.compile(
 """Matches a line in the body of a key: base64, a header or an empty line."""
 LAST_KEY_BODY_LINE = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
 """Matches the last line of a key's body, which may be shorter than `KEY_BODY_LINE` allows."""
+SHORT_BASE64_LINE = re.compile(r"[-+ \t>]*(?:[A-Za-z0-9+/]{2}){2,11}\s*")
+"""Matches a key's short last line that has no `=` at its end. It also matches any word with an even length."""
 UNMARKED_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
 """Matches a long base64 line in a diff. The line may belong to a key whose BEGIN and END lines are not shown."""
 MAX_NON_KEY_LINES = 3
@@ -186,6 +188,9 @@ class _KeyTracker:
             self._non_key_lines += 1
             if self._non_key_lines >= MAX_NON_KEY_LINES:
                 self._block_type = ""
+            if SHORT_BASE64_LINE.fullmatch(line):
+                # It was counted above all the same, so that a key without an END line cannot hide a list of words.
+                return _hide_line(line if self._has_diff_signs else line.lstrip("+"))
         elif self._diff and not self._block_type:
             # A diff may show only the middle of a key. Treat a long base64 line as the start of such a key, and shorter
             # base64 lines as its continuation.

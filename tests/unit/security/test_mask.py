@@ -143,6 +143,15 @@ def test_a_plus_in_a_key_is_not_taken_for_the_sign_of_a_diff(mask: Mask, sign: s
     assert mask(textwrap.indent(key, sign)) == textwrap.indent(shown, sign)
 
 
+@pytest.mark.parametrize("sign", ["", "+", "-"])
+@pytest.mark.parametrize("length", [4, 6, 20, 22, 24])
+def test_the_short_last_line_of_a_key_is_hidden_without_padding(mask: Mask, sign: str, length: int) -> None:
+    key = f"-----BEGIN PRIVATE KEY-----\n{'A' * 64}\n{'Z' * length}\n-----END PRIVATE KEY-----"
+    text = textwrap.indent(key, sign)
+    assert "Z" not in mask(text)
+    assert "Z" not in "".join(mask(line) for line in text.splitlines())
+
+
 def test_lines_after_the_begin_of_a_key_that_never_ends_are_shown_again(mask: Mask) -> None:
     lines = ["k.pem:-----BEGIN PRIVATE KEY-----", "one", "two", "three", "A" * 64]
     assert [mask(line) for line in lines] == lines
