@@ -154,7 +154,8 @@ def _fits(distribution: metadata.Distribution, supported: set[Tag]) -> bool:
 
 def _list_supported_tags(target: Platform) -> set[Tag]:
     """Return the wheel tags of all builds that run on a platform."""
-    platforms = _list_platform_tags(target)
+    # "any" keeps the list from being empty, which older versions of `packaging` take to mean this machine's platforms.
+    platforms = [*_list_platform_tags(target), "any"]
     local_libc = " ".join(platform.libc_ver())
     if (
         sys.platform == "linux"
