@@ -13,9 +13,8 @@ from pathlib import Path
 import rattler
 
 
-async def install_python(folder: Path, version: str | None) -> None:
-    """Install this version of Python into `folder`, or the newest release if `version` is None."""
-    requirement = f"python=={version}" if version else "python"
+async def install_from_conda_forge(folder: Path, requirement: str) -> None:
+    """Install a package, such as `python=3.13.1`, and its dependencies into `folder`."""
     packages = await rattler.solve(["conda-forge"], [requirement], virtual_packages=rattler.VirtualPackage.detect())
     await rattler.install(packages, folder.absolute(), show_progress=False)
 
@@ -23,10 +22,11 @@ async def install_python(folder: Path, version: str | None) -> None:
 def main(arguments: list[str]) -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.install_python", description=__doc__)
     parser.add_argument("folder", type=Path)
-    parser.add_argument("version", nargs="?", help="such as 3.13.1 or 3.13.*; the newest release by default")
+    parser.add_argument("version", nargs="?", help="such as 3.13.1 or 3.13; the newest release by default")
     options = parser.parse_args(arguments)
 
-    asyncio.run(install_python(options.folder, options.version))
+    requirement = f"python={options.version}" if options.version else "python"
+    asyncio.run(install_from_conda_forge(options.folder, requirement))
 
 
 if __name__ == "__main__":

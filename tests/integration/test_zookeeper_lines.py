@@ -26,7 +26,7 @@ from mesosctl.resources.types import File, Service
 from mesosctl.runtime.coordination.registry_zookeeper import READS_AT_ONCE, ZooKeeperStorage
 from mesosctl.tasks.safety_checks import zookeeper_versions
 from mesosctl.tasks.zookeeper import configuration, package, scripts, service, snapshots, tls
-from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
+from tests.integration.zookeeper_jars import DEBIAN, LINES, install_java_11, jars
 from tests.integration.zookeeper_session import connected
 from tests.ports import free_port
 from tests.unit.engine.zookeeper_facts import FUNCTIONS
@@ -144,7 +144,9 @@ def start_and_write(servers: list[Server], line: str) -> None:
 
 
 @pytest.mark.parametrize("line", LINES)
-def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server]) -> None:
+def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server], monkeypatch) -> None:
+    if line == "3.4":
+        monkeypatch.setenv("JAVA_HOME", str(install_java_11()))
     start_and_write(servers, line)
     for server in servers:
         with server.client() as client:

@@ -5,6 +5,7 @@ They are kept in the user's cache. PySpark's archive has 280 MB, of which only a
 
 from __future__ import annotations
 
+import asyncio
 import fcntl
 import os
 import re
@@ -17,6 +18,7 @@ from pathlib import Path
 
 from mesosctl.distribution.debian import find_mirrors
 from mesosctl.tasks.zookeeper.package import PACKAGE
+from tests.install_python import install_from_conda_forge
 
 DEBIAN = {"3.4": "bullseye", "3.8": "bookworm", "3.9": "trixie"}
 PYSPARK = {"3.6": "3.3.4"}
@@ -28,8 +30,7 @@ _LOGGING = ("slf4j-api.jar", "slf4j-log4j12.jar", "log4j-1.2.jar")
 
 def jars(line: str) -> Path:
     """A folder like /usr/share/java for a line of DEBIAN, otherwise like `lib` of a release."""
-    cache_home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    folder = cache_home / "mesosctl-tests" / f"zookeeper-{line}-from-{(DEBIAN | PYSPARK)[line]}"
+    folder = _find_cache() / f"zookeeper-{line}-from-{(DEBIAN | PYSPARK)[line]}"
     folder.parent.mkdir(parents=True, exist_ok=True)
     with Path(f"{folder}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -39,6 +40,20 @@ def jars(line: str) -> Path:
                 made = _of_debian(DEBIAN[line], scratch) if line in DEBIAN else _of_pyspark(PYSPARK[line], scratch)
                 made.rename(folder)
     return folder
+
+
+def install_java_11() -> Path:
+    """Return the JAVA_HOME of Java 11, which Debian 11 and Ubuntu 22.04 use for their ZooKeeper 3.4.
+
+    With Java 14 or newer, the client of 3.4 cannot connect to any server.
+    """
+    folder = _find_cache() / "java-11"
+    asyncio.run(install_from_conda_forge(folder, "openjdk=11"))
+    return folder
+
+
+def _find_cache() -> Path:
+    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "mesosctl-tests"
 
 
 def _of_debian(release: str, scratch: Path) -> Path:
