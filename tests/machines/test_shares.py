@@ -121,7 +121,7 @@ def test_an_agent_removes_the_memory_protection_of_an_earlier_release_and_keeps_
     def protected() -> list[str]:
         return host.sh(f"grep -rLx 0 --include=memory.low {SLICE} || :").split()
 
-    tasks = host.running()
+    tasks, usual_settings = host.running(), settings(host, COMMANDS)
     host.sh(f"""set -e
         echo MemoryLow=768M >>/run/systemd/system/mesos.slice && systemctl daemon-reload
         for group in {COMMANDS}; do echo 32M >$group/memory.low; done
@@ -134,11 +134,8 @@ def test_an_agent_removes_the_memory_protection_of_an_earlier_release_and_keeps_
     assert not protected()
     assert host.running() == tasks
 
-    # A recovering agent sets the weights again, which would disturb the next test. A new task shows that it is done.
-    groups = host.sh(f"ls {SLICE}")
-    host.run(shares.command("afterwards", 0.1))
-    host.destroy("afterwards")
-    eventually(lambda: host.sh(f"ls {SLICE}") == groups, PATIENCE)
+    # The commands have more CPU while their executors reconnect, and must then get their usual share again.
+    eventually(lambda: settings(host, COMMANDS) == usual_settings, PATIENCE)
 
 
 def test_systemd_leaves_the_weights_and_limits_alone(host: SharedHost) -> None:
