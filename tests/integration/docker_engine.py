@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import tarfile
+import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -43,10 +44,12 @@ class OwnEngine:
 
     def __init__(self, folder: Path, options: Iterable[str]) -> None:
         self.socket = folder / "socket"
+        # containerd's sockets are in this folder. Below a test's own folder, their paths can be too long for sockets.
+        self.exec_root = Path(tempfile.mkdtemp(prefix="engine-", dir="/run"))
         self._log = folder / "log"
         self._command = [
             *("dockerd", f"--host=unix://{self.socket}", "--iptables=false", "--ip6tables=false", f"--bridge={BRIDGE}"),
-            *(f"--data-root={folder / 'data'}", f"--exec-root={folder / 'exec'}", f"--pidfile={folder / 'pid'}"),
+            *(f"--data-root={folder / 'data'}", f"--exec-root={self.exec_root}", f"--pidfile={folder / 'pid'}"),
             *options,
         ]
         self._process: subprocess.Popen[bytes] | None = None
@@ -86,6 +89,7 @@ def own_engine(folder: Path, *options: str) -> Iterator[OwnEngine]:
         finally:
             own.stop()
             remove_build_folder(folder)
+            remove_build_folder(own.exec_root)
 
 
 @contextmanager
