@@ -243,7 +243,7 @@ def test_a_cluster_is_secured_and_rotated_without_losing_a_task(hosts: Hosts) ->
     cluster = load_inventory(hosts.inventory)
     for url in (*endpoints.list_marathon_urls(cluster), *endpoints.list_master_urls(cluster)):
         assert status(f"{url}/v2/apps" if url in endpoints.list_marathon_urls(cluster) else f"{url}/state") == 401
-        assert status(url.replace("https:", "http:")) == 0
+        assert status(url.replace("https:", "http:")) == 400, "plain HTTP gets only the advice to use HTTPS"
     passwords = {cluster.vault.zookeeper} if cluster.vault else set()
     generations = 2
     while generations > 1:
