@@ -1,7 +1,8 @@
 """The shop of the last release goes through an upgrade, a rollback, a second upgrade and a restore.
 
 Customers place orders all the while. `pytest -s` shows how long each step took, and which orders failed during it.
-Some may fail, because the database's VIP pauses while an agent's `mesos-names` restarts.
+Some may fail, because the database's VIP pauses while an agent's `mesos-names` restarts, and because the cluster has
+only one ingress, which restarts too.
 """
 
 from __future__ import annotations
