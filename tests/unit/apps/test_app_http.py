@@ -106,12 +106,14 @@ class TestServer:
 
     @pytest.mark.parametrize(
         ("address", "cause"),
-        [(f"http://127.0.0.1:{free_port()}", "refused"), ("http://no-such-name.invalid:1", "unresolvable")],
+        [("http://127.0.0.1:{port}", "refused"), ("http://no-such-name.invalid:1", "unresolvable")],
         ids=["refused", "unresolvable"],
     )
     def test_failures_have_causes(self, address: str, cause: str) -> None:
-        with pytest.raises(TransportError) as raised:
-            HttpServer(address).get("/")
+        with socket.socket() as reserved:
+            reserved.bind(("127.0.0.1", 0))  # It does not listen, but keeps other programs from listening there.
+            with pytest.raises(TransportError) as raised:
+                HttpServer(address.format(port=reserved.getsockname()[1])).get("/")
         assert raised.value.cause == cause
 
     def test_a_certificate_is_verified(self, certificate: Path) -> None:
