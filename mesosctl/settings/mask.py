@@ -57,6 +57,10 @@ LAST_KEY_BODY_LINE = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
 """Matches the last line of a key's body, which may be shorter than `KEY_BODY_LINE` allows."""
 SHORT_BASE64_LINE = re.compile(r"[-+ \t>]*(?:[A-Za-z0-9+/]{2}){2,11}\s*")
 """Matches a key's short last line that has no `=` at its end. It also matches any word with an even length."""
+KEY_PART_IN_LINE = re.compile(r"[A-Za-z0-9+/]{40,}={0,2}|(?<=DEK-Info: )\S+")
+"""Matches a full line of a key's body, or the value of an encrypted key's header, within a longer line."""
+BASE64_AT_END = re.compile(r"(?<![A-Za-z0-9+/])[A-Za-z0-9+/]+={0,2}(?=\r?$)")
+"""Matches a key's last line after a prefix, or the last word of any other line."""
 UNMARKED_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
 """Matches a long base64 line in a diff. The line may belong to a key whose BEGIN and END lines are not shown."""
 MAX_NON_KEY_LINES = 3
@@ -132,6 +136,10 @@ class _KeyTracker:
         """Whether the block's lines begin with a diff's sign. If not, a leading `+` is part of the key."""
         self._non_key_lines = 0
         """How many consecutive lines inside a key did not look like a key's body."""
+        self._has_plain_body = False
+        """Whether the current key has had a line that contains only a part of its body."""
+        self._has_prefixed_body = False
+        """Whether the current key has had a line with other text around a part of its body."""
         self._is_in_unmarked_key = False
         """Whether the previous line of a diff looked like part of a key, although no BEGIN line came before it."""
 
@@ -167,6 +175,7 @@ class _KeyTracker:
         # If any text precedes the first marker, assume that it is a diff's sign.
         self._has_diff_signs = self._diff or markers[0].start() > 0
         self._non_key_lines, self._is_in_unmarked_key = 0, False
+        self._has_plain_body = self._has_prefixed_body = False
         return shown + self._mask_part(line[position:], precedes_key_end=False), lacks_begin
 
     def _mask_part(self, part: str, *, precedes_key_end: bool) -> str:
@@ -182,16 +191,8 @@ class _KeyTracker:
     def _mask_line_without_marker(self, line: str) -> str:
         """Mask a line that has no BEGIN or END marker, if it seems to belong to a private key."""
         if PRIVATE_KEY in self._block_type:
-            if KEY_BODY_LINE.fullmatch(line):
-                self._non_key_lines = 0
-                return _hide_line(line if self._has_diff_signs else line.lstrip("+"))
-            self._non_key_lines += 1
-            if self._non_key_lines >= MAX_NON_KEY_LINES:
-                self._block_type = ""
-            if SHORT_BASE64_LINE.fullmatch(line):
-                # It was counted above all the same, so that a key without an END line cannot hide a list of words.
-                return _hide_line(line if self._has_diff_signs else line.lstrip("+"))
-        elif self._diff and not self._block_type:
+            return self._mask_line_inside_key(line)
+        if self._diff and not self._block_type:
             # A diff may show only the middle of a key. Treat a long base64 line as the start of such a key, and shorter
             # base64 lines as its continuation.
             if UNMARKED_KEY_LINE.fullmatch(line):
@@ -200,6 +201,27 @@ class _KeyTracker:
                 self._is_in_unmarked_key = LAST_KEY_BODY_LINE.fullmatch(line) is not None
             return _hide_line(line) if self._is_in_unmarked_key else line
         return line
+
+    def _mask_line_inside_key(self, line: str) -> str:
+        """Mask a line that follows a private key's BEGIN line."""
+        hidden_line = _hide_line(line if self._has_diff_signs else line.lstrip("+"))
+        if KEY_BODY_LINE.fullmatch(line):
+            self._non_key_lines, self._has_plain_body = 0, True
+            return hidden_line
+        if KEY_PART_IN_LINE.search(line):
+            # Programs such as grep, `cat -n` and journalctl put a prefix before each line.
+            self._non_key_lines, self._has_prefixed_body = 0, True
+            return KEY_PART_IN_LINE.sub(HIDDEN, line)
+
+        self._non_key_lines += 1
+        if self._non_key_lines >= MAX_NON_KEY_LINES:
+            self._block_type = ""
+
+        # This may be the key's short last line. It was counted above all the same, so that a key without an END line
+        # cannot hide a whole list of words.
+        if self._has_prefixed_body:
+            return BASE64_AT_END.sub(HIDDEN, line)
+        return hidden_line if self._has_plain_body and SHORT_BASE64_LINE.fullmatch(line) else line
 
 
 class _HasUsername(Protocol):

@@ -152,6 +152,26 @@ def test_the_short_last_line_of_a_key_is_hidden_without_padding(mask: Mask, sign
     assert "Z" not in "".join(mask(line) for line in text.splitlines())
 
 
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("prefix", ["key.pem:", "/etc/ssl/key.pem-", "     2\t", "Dec 31 06:50:01 h1 app[12]: "])
+def test_a_key_is_hidden_if_each_line_has_a_prefix(mask: Mask, kind: str, prefix: str) -> None:
+    lines = [f"{prefix}{line}" for line in [*pem(kind).splitlines(), "done"]]
+    for shown in (mask("\n".join(lines)).splitlines(), [mask(line) for line in lines]):
+        _begin, *body, _end, after = shown
+        assert set(body) == {f"{prefix}{HIDDEN}"}
+        assert after == f"{prefix}done"
+
+
+def test_the_headers_of_a_prefixed_key_do_not_end_it(mask: Mask) -> None:
+    lines = ["-----BEGIN RSA PRIVATE KEY-----", "Proc-Type: 4,ENCRYPTED", "DEK-Info: AES-128-CBC,00FF", "", "Z" * 64]
+    assert "Z" not in mask("\n".join(f"key.pem:{line}" for line in lines))
+
+
+def test_words_after_a_begin_line_without_a_body_are_shown(mask: Mask) -> None:
+    lines = ["-----BEGIN PRIVATE KEY-----", "root", "/etc/hosts"]
+    assert [mask(line) for line in lines] == lines
+
+
 def test_lines_after_the_begin_of_a_key_that_never_ends_are_shown_again(mask: Mask) -> None:
     lines = ["k.pem:-----BEGIN PRIVATE KEY-----", "one", "two", "three", "A" * 64]
     assert [mask(line) for line in lines] == lines
