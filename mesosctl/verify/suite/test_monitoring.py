@@ -35,6 +35,11 @@ DISCOVERY_TIMEOUT = 10.0
 
 After a start or a reload, Prometheus reports that it is ready about five seconds before it updates these lists.
 """
+SCRAPE_TIMEOUT = DISCOVERY_TIMEOUT + 15.0
+"""How many seconds a check waits for Prometheus to read all targets, which it tries every 15 seconds.
+
+`bootstrap` may tell Prometheus about a service before it starts that service, so the first attempt can fail.
+"""
 
 
 def has_monitoring(cluster: Cluster) -> bool:
@@ -64,13 +69,17 @@ def query_prometheus(host: Host, cluster: Cluster, path: str) -> Any:
     return json.loads(fetch_body(host, cluster, cluster.settings(Monitoring).port, f"/api/v1/{path}"))["data"]
 
 
-def fetch_targets(host: Host, cluster: Cluster) -> Any:
-    """Return the targets that the host's Prometheus scrapes. Fails unless they include every host of the cluster."""
+def assert_reads_every_target(host: Host, cluster: Cluster) -> None:
+    """Assert that the host's Prometheus knows every host of the cluster, and that none of its targets is down."""
     targets = query_prometheus(host, cluster, "targets?state=active")["activeTargets"]
     known_hosts = {target["labels"]["host"] for target in targets}
     missing = [other.name for other in cluster.hosts if other.name not in known_hosts]
     assert not missing, f"it does not know {', '.join(missing)}"
-    return targets
+
+    down = [
+        f"{target['labels']['job']} on {target['labels']['host']}" for target in targets if target["health"] == "down"
+    ]
+    assert not down, f"it cannot read {', '.join(down)}"
 
 
 @check(when=has_monitoring)
@@ -94,12 +103,7 @@ def test_prometheus_starts_with_the_host(host: Host) -> None:
 def test_prometheus_reads_every_target(host: Host, node: Node, cluster: Cluster) -> None:
     """Prometheus reads the metrics of every host and service"""
     assert_running(host, "mesos-prometheus")
-    targets = retry(lambda: fetch_targets(host, cluster), on=(AssertionError,), timeout=DISCOVERY_TIMEOUT, interval=1)
-
-    down = [
-        f"{target['labels']['job']} on {target['labels']['host']}" for target in targets if target["health"] == "down"
-    ]
-    assert not down, f"it cannot read {', '.join(down)}"
+    retry(lambda: assert_reads_every_target(host, cluster), on=(AssertionError,), timeout=SCRAPE_TIMEOUT, interval=1)
 
 
 @check(Role.MONITORING)

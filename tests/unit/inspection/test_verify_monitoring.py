@@ -14,6 +14,7 @@ NODE = Host(name="h1", address="192.0.2.1", roles=frozenset({Role.MONITORING}))
 TARGET = {"labels": {"host": "h1", "job": "node"}, "health": "up"}
 NOTHING = {"activeTargets": [], "activeAlertmanagers": [], "result": []}
 EVERYTHING = {"activeTargets": [TARGET], "activeAlertmanagers": [{"url": "https://h1:9093"}], "result": []}
+DOWN = {"activeTargets": [TARGET | {"health": "down"}]}
 
 
 class FakeTime:
@@ -65,3 +66,9 @@ def test_a_check_waits_only_until_the_discovery(run_check, subject, empty_answer
 def test_a_check_fails_if_nothing_is_ever_discovered(run_check, subject, message):
     with pytest.raises(AssertionError, match=message):
         run_check(subject, repeat(NOTHING))
+
+
+def test_a_target_that_is_down_gets_one_more_scrape(run_check):
+    assert run_check("targets", chain(repeat(DOWN, 15), repeat(EVERYTHING))) == 15
+    with pytest.raises(AssertionError, match="cannot read node on h1"):
+        run_check("targets", repeat(DOWN))
