@@ -255,7 +255,8 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
                 f"the file is in format {version.format}; "
                 f"this mesosctl knows formats {FORMAT_WITHOUT_STREAMS} and {FORMAT_WITH_STREAMS}",
                 where=str(path),
-                fix=f"install mesosctl {version.release or 'of the release that wrote it'}, or a newer one",
+                fix=f"install mesosctl {version.release or 'of the release that wrote it'}, or a newer one; "
+                f"if you have that already, the file is damaged, so {DAMAGE_ADVICE}",
             )
         head = msgspec.json.decode(text, type=Head)
     # msgspec's errors are ValueErrors too.
@@ -263,6 +264,7 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
         raise RefusedError(
             "this file was not written by `mesosctl backup` or `state export`, or its first line was changed",
             where=str(path),
+            fix=f"check that it is the right file; if it is, {DAMAGE_ADVICE}",
         ) from None
     return line + newline, head
 

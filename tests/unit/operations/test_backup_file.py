@@ -90,6 +90,7 @@ def test_a_file_of_a_later_format(tmp_path: Path) -> None:
     message = refused(b'mesosctl-backup {"format":3,"release":"3.1.0","chunks":7}\n...', tmp_path)
     assert "is in format 3; this mesosctl knows formats 1 and 2" in message
     assert "install mesosctl 3.1.0, or a newer one" in message
+    assert "the file is damaged, so use another copy" in message
 
 
 def test_a_later_release_may_add_fields(tmp_path: Path) -> None:
