@@ -217,8 +217,8 @@ class _KeyTracker:
         if self._non_key_lines >= MAX_NON_KEY_LINES:
             self._block_type = ""
 
-        # This may be the key's short last line. It was counted above all the same, so that a key without an END line
-        # cannot hide a whole list of words.
+        # A key's short last line looks like an ordinary word, so hide such a word too. It still counts as a non-key
+        # line, because otherwise a key without an END line could hide a whole list of words.
         if self._has_prefixed_body:
             return BASE64_AT_END.sub(HIDDEN, line)
         return hidden_line if self._has_plain_body and SHORT_BASE64_LINE.fullmatch(line) else line

@@ -43,9 +43,9 @@ def jars(line: str) -> Path:
 
 
 def install_java_11() -> Path:
-    """Return the JAVA_HOME of Java 11, which Debian 11 and Ubuntu 22.04 use for their ZooKeeper 3.4.
+    """Install Java 11 into the user's cache, and return its JAVA_HOME.
 
-    With Java 14 or newer, the client of 3.4 cannot connect to any server.
+    Debian 11 and Ubuntu 22.04 run their ZooKeeper 3.4 with it. With Java 14 or newer, the client of 3.4 cannot connect.
     """
     folder = _find_cache() / "java-11"
     asyncio.run(install_from_conda_forge(folder, "openjdk=11"))

@@ -41,7 +41,10 @@ class Kernel:
         return [f"eth0=tuntap,{tap},{mac_address}"]
 
     def prepare_environment(self, library: Path) -> dict[str, str]:
-        """Return the variables that this kernel needs. An old kernel needs pad_registers.c, compiled to `library`."""
+        """Return the environment variables with which this kernel must start.
+
+        For an old kernel, this first compiles pad_registers.c to the file `library`, which the variables preload.
+        """
         if self.is_recent:
             return {}
         subprocess.run(["gcc", "-O2", "-Wall", "-shared", "-fPIC", "-o", library, PAD_REGISTERS], check=True)

@@ -15,9 +15,6 @@ from pathlib import Path
 import pytest
 
 import mesosctl
-from mesosctl.lab.docker import ensure_engine
-from mesosctl.lab.image import ensure_nginx
-from mesosctl.lab.state import hold_machine_lock
 from tests.cluster import shares
 from tests.cluster.shares import PATIENCE, SharedHost, call
 from tests.integration.marathon import alone
@@ -54,7 +51,7 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedHost]:
             with tunnel(machine, programs.master_port):
                 start_agent(machine, programs.master_port)
                 with alone(folder, programs, "--disable_ha") as marathon:
-                    load_nginx(machine)
+                    machine.load_nginx()
                     host = SharedHost(f"http://127.0.0.1:{marathon.port}", f"http://{machine.address}:5051", machine.sh)
                     host.run(*shares.COMPETING, *shares.LIMITED, shares.IDLE)
                     yield host
@@ -85,15 +82,6 @@ def start_agent(machine: Machine, master_port: int) -> None:
     mounts = (f"mkdir -p {path}; mount -t hostfs -o ro,{path} none {path}" for path in (CHECKOUT, sys.prefix))
     steps = ["set -e", *mounts, f"cat >{UNIT_FILE} <<EOF\n{unit}EOF", "systemctl start docker mesos-agent"]
     machine.sh("\n".join(steps))
-
-
-def load_nginx(machine: Machine) -> None:
-    with hold_machine_lock("labs", lambda: None):
-        docker = ensure_engine(lambda text: None)
-        name = ensure_nginx(docker, lambda text: None)
-    load = [*machine.ssh_command(), f"docker load --quiet && docker tag {name} nginx"]
-    with subprocess.Popen(docker.command("save", name), stdout=subprocess.PIPE) as save:
-        subprocess.run(load, stdin=save.stdout, check=True)
 
 
 def settings(host: SharedHost, *groups: str) -> list[str]:

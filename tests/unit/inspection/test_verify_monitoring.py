@@ -4,27 +4,19 @@ from __future__ import annotations
 
 import importlib.util
 from itertools import chain, repeat
+from types import SimpleNamespace
 
 import pytest
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support import polling
+from tests.clock import SimulatedClock
 
 NODE = Host(name="h1", address="192.0.2.1", roles=frozenset({Role.MONITORING}))
 TARGET = {"labels": {"host": "h1", "job": "node"}, "health": "up"}
 NOTHING = {"activeTargets": [], "activeAlertmanagers": [], "result": []}
 EVERYTHING = {"activeTargets": [TARGET], "activeAlertmanagers": [{"url": "https://h1:9093"}], "result": []}
 DOWN = {"activeTargets": [TARGET | {"health": "down"}]}
-
-
-class FakeTime:
-    now = 0.0
-
-    def monotonic(self):
-        return self.now
-
-    def sleep(self, seconds):
-        self.now += seconds
 
 
 @pytest.fixture(scope="module")
@@ -41,8 +33,8 @@ def suite(pytestconfig):
 def run_check(suite, monkeypatch, tmp_path):
     """Runs a check while Prometheus gives these answers in turn. Returns how many seconds the check has waited."""
     cluster = Cluster(name="c", hosts=(NODE,), path=tmp_path / "inventory.yaml", state_dir=tmp_path)
-    clock = FakeTime()
-    monkeypatch.setattr(polling, "time", clock)
+    clock = SimulatedClock(start=0)
+    monkeypatch.setattr(polling, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.advance))
     monkeypatch.setattr(suite, "assert_running", lambda host, service: None)
 
     def run(subject, answers):
@@ -51,7 +43,7 @@ def run_check(suite, monkeypatch, tmp_path):
             suite.test_prometheus_reads_every_target(None, NODE, cluster)
         else:
             suite.test_alerts_reach_their_receivers(None, cluster)
-        return clock.now
+        return clock.now()
 
     return run
 
