@@ -90,12 +90,17 @@ class MonitoringHealth:
         """
         if not self.address:
             return Description("not ready", level="bad", missing=self.missing)
+
+        scraping = f"{self.targets - self.down} of {self.targets} targets answer Prometheus at {self.address}"
+        if not self.targets:
+            # Prometheus is ready some seconds before its first scrape.
+            scraping = f"Prometheus at {self.address} has not read any metrics yet"
         delivery = [f"alerts go to {plural(self.receivers, 'receiver')}"] if self.receivers else []
         if self.undelivering:
             delivery = [f"{', '.join(self.undelivering)} cannot send alerts"]
         return Description.from_health(
             self.healthy,
-            f"{self.targets - self.down} of {self.targets} targets answer Prometheus at {self.address}",
+            scraping,
             f"alerts: {', '.join(self.alerts)}" if self.alerts else "no alerts",
             *delivery,
             missing=self.missing,

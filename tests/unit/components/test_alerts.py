@@ -203,6 +203,20 @@ def test_monitoring_is_unhealthy_while_alerts_cannot_be_sent(tmp_path, status_li
 
 
 @pytest.mark.parametrize(
+    ("targets", "down", "expected"),
+    [
+        (0, 0, "Prometheus at http://p1:9090 has not read any metrics yet"),
+        (5, 5, "0 of 5 targets answer Prometheus at http://p1:9090"),
+        (5, 1, "4 of 5 targets answer Prometheus at http://p1:9090"),
+    ],
+)
+def test_status_counts_targets_only_after_the_first_scrape(targets, down, expected) -> None:
+    health = component.MonitoringHealth(missing=(), address="http://p1:9090", targets=targets, down=down)
+
+    assert health.describe(frozenset()).details[0] == expected
+
+
+@pytest.mark.parametrize(
     ("begun", "requests", "failed_requests", "failed", "delivered"),
     [(0, 0, 0, 0, None), (2, 4, 3, 0, None), (4, 2, 0, 0, None), (2, 5, 3, 0, True), (2, 2, 1, 1, False)],
 )
