@@ -46,6 +46,8 @@ SECRET_FILES = (MESOS_PASSWORD, MARATHON_PASSWORD, CA, METRICS_PASSWORD, ALERTS_
 FILES = (CONFIGURATION, RULES, *SECRET_FILES)
 
 SERVICE, ALERTMANAGER = "mesos-prometheus", "mesos-alertmanager"
+SCRAPE_SECONDS = 15
+"""The time between two attempts of Prometheus to read a target."""
 LEAST_FREE_MB = 500
 """The free disk space below which an alert fires. With less than this, logs and snapshots soon no longer fit."""
 
@@ -78,6 +80,7 @@ class PrometheusConfiguration(NamedTuple):
     jobs: tuple[Job, ...]
     own_alertmanagers: Job | None
     """The Alertmanagers that mesosctl runs, or None if there are none."""
+    scrape_seconds: int = SCRAPE_SECONDS
 
 
 class Rules(NamedTuple):

@@ -22,6 +22,7 @@ from mesosctl.model import Host as Node
 from mesosctl.model.vault import METRICS
 from mesosctl.support.polling import retry, wait_until
 from mesosctl.tasks.monitoring import access, alertmanager
+from mesosctl.tasks.monitoring.configuration import SCRAPE_SECONDS
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.transport.http import HttpAnswer, Login
 from mesosctl.verify.checks import check
@@ -35,8 +36,8 @@ DISCOVERY_TIMEOUT = 10.0
 
 After a start or a reload, Prometheus reports that it is ready about five seconds before it updates these lists.
 """
-SCRAPE_TIMEOUT = DISCOVERY_TIMEOUT + 15.0
-"""How many seconds a check waits for Prometheus to read all targets, which it tries every 15 seconds.
+SCRAPE_TIMEOUT = DISCOVERY_TIMEOUT + SCRAPE_SECONDS
+"""How many seconds a check waits for Prometheus to read all targets.
 
 `bootstrap` may tell Prometheus about a service before it starts that service, so the first attempt can fail.
 """
