@@ -459,11 +459,13 @@ class Agents:
             self._removal_limiter.acquire(partial(self._mark_unreachable_if_silent, agent))
 
     def _update_stored_record(self, agent: RegisteredAgent) -> None:
-        """Store the record of a registered agent again, unless its admission or departure is being written.
+        """Store an agent's record again, but only if the agent is still registered.
 
-        During such a write, this call would overwrite the newer record with outdated values.
+        The result of a probe can arrive after the agent has left, or while its admission or departure is being written.
+        Storing the record then would bring back a deleted record, or overwrite a newer one.
         """
-        if agent.id not in self._departing and agent.id not in self._agents_being_admitted:
+        is_being_written = agent.id in self._departing or agent.id in self._agents_being_admitted
+        if self._state.agents.get(agent.id) is agent and not is_being_written:
             self._records.store(agent, unreachable=None, done=lambda: None)
 
     def _mark_unreachable_if_silent(self, agent: RegisteredAgent) -> None:

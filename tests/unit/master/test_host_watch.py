@@ -18,6 +18,7 @@ from mesosctl.runtime.master.actions import Action, HostAnswer, Persist, ProbeHo
 from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.master.program import build_master_options
+from mesosctl.runtime.master.registrar import commit
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from tests.clock import SimulatedClock
@@ -36,6 +37,7 @@ class Swarm:
         self.master = Master(MasterOptions(info=info, watch_hosts=True, **changes), self.clock, self._carry_out)
         self.silent: set[str] = set()
         self.pings = self.probes = 0
+        self.registry: dict[str, bytes | None] = {}
         self.master.start()
         for number in range(AGENTS):
             agent = AgentInfo(hostname="host", port=number, id=AgentID(str(number)))
@@ -46,7 +48,8 @@ class Swarm:
 
     def _carry_out(self, action: Action) -> None:
         match action:
-            case Persist():
+            case Persist(changes):
+                self.registry |= changes
                 self.clock.after(0, self.master.on_persisted)
             case ToAgent(stream, agent_protocol.Ping()) if stream not in self.silent:
                 self.pings += 1
@@ -90,6 +93,30 @@ def test_the_rate_limit_holds_and_an_answer_cancels_a_waiting_removal() -> None:
     swarm.silent = {first}
     swarm.clock.advance(100)
     assert list(swarm.master.state.unreachable) == [first]
+
+
+def mark_gone(master: Master, agent_id: str) -> None:
+    commit(master.draining.mark_gone(agent_id), master.state.registrar)
+
+
+def replace_agent(master: Master, agent_id: str) -> None:
+    successor = AgentInfo(hostname="host", port=int(agent_id))
+    master.register_agent("successor", "127.0.0.1", agent_protocol.Register(successor, "1.11.0"))
+
+
+@pytest.mark.parametrize("remove", [mark_gone, replace_agent])
+def test_the_result_of_a_late_probe_does_not_store_a_removed_agent_again(remove) -> None:
+    swarm = Swarm()
+    swarm.silent = {"1"}
+    swarm.master.on_agent_disconnected("1")
+    while not swarm.probes:
+        swarm.clock.advance(0.1)
+    assert swarm.registry["agents/1"]
+
+    remove(swarm.master, "1")
+    swarm.clock.advance(host_watch.ROUND_SECONDS)
+
+    assert swarm.registry["agents/1"] is None
 
 
 @pytest.mark.parametrize(
