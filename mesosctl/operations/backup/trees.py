@@ -223,8 +223,14 @@ def find_node_path(data: Data, key: str) -> str:
 
 
 def list_agent_ids(data: Data) -> set[str]:
-    """Return the ids of the agents that the masters know."""
-    return {key.removeprefix(AGENT) for key, _ in _iter_values(data.mesos) if key.startswith(AGENT)}
+    """Return the ids of the agents that the masters know.
+
+    The masters ignore the record of an agent that is marked as gone, and so does this function. Such a record can be
+    left over, because a master stores the mark first and deletes the record afterwards.
+    """
+    keys = {key for key, _ in _iter_values(data.mesos)}
+    recorded = {key.removeprefix(AGENT) for key in keys if key.startswith(AGENT)}
+    return {agent_id for agent_id in recorded if GONE + agent_id not in keys}
 
 
 def find_interrupted_restore(data: Data) -> list[str] | None:

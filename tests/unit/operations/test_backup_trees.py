@@ -52,6 +52,13 @@ def test_a_new_cluster_keeps_its_agents_and_gets_no_instances_of_others() -> Non
     assert trees.count_running_tasks(BACKUP) == {"/web": 2, "/db": 1}
 
 
+def test_an_agent_that_is_gone_has_no_volumes_even_if_its_record_is_left() -> None:
+    present = cluster(("S0", "S1"), {f"{GONE.name}/S1": b"{}"}, {})
+
+    assert trees.find_apps_without_volumes(BACKUP, present) == ["/db"]
+    assert "instance:db.1" not in keys(trees.build_marathon_nodes(BACKUP, present))
+
+
 def test_drains_stay_as_they_are_now() -> None:
     present = cluster(("S0", "S1", "S2"), {f"{RESTRICTIONS.name}/S2": b"{}"}, {})
     assert {key for key in keys(trees.build_master_nodes(BACKUP, present)) if "restrictions" in key} == {
