@@ -90,7 +90,8 @@ class Campaign:
         self.until(lambda: self._agents() == self.agents)
         self.until(lambda: self._running == self._launched == self._state())
         for host in AGENTS:
-            self._cluster.sh(host, f"touch {self._witness}.go")
+            # The first file is missing if the other agent was fast enough to run all tasks.
+            self._cluster.sh(host, f"touch {self._witness} {self._witness}.go")
         self.until(lambda: self.ended == len(self._attempts))
         self.until(lambda: not self._state())
         self.close()
