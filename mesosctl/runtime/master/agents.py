@@ -64,12 +64,14 @@ class Agents:
         self._tasks = tasks
         self._reconciler = reconciler
         self._records = AgentRecords(state.registrar)
+
         self._removal_limiter = RateLimiter(state.clock, state.options.agent_removal_interval)
         """Limits how fast agents are marked unreachable. `acquire(callback)` runs the callback when its turn has
         come.
         """
         # `HostWatch` probes the agents' hosts, to notice a lost host sooner than missed pings would.
         self.hosts = HostWatch(state, self._on_host_lost, self._update_stored_record)
+
         self._agents_being_admitted: set[str] = set()
         """Agents whose admission is being written to the registry."""
         self._streams_being_admitted: set[str] = set()
