@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import re
 import shutil
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -40,6 +40,7 @@ from mesosctl.cli.common import (
     run_options,
 )
 from mesosctl.cli.output.failures import format_failures
+from mesosctl.cli.output.route_tables import format_route_tables
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
@@ -47,7 +48,7 @@ from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection.proxy import proxy_processes, proxy_routes
 from mesosctl.inspection.proxy.proxy_review import RoutesReview, SettingsReview, normalize_test_url
-from mesosctl.inspection.proxy.proxy_routes import Route, Way
+from mesosctl.inspection.proxy.proxy_routes import Route
 from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report
@@ -55,8 +56,6 @@ from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.proxy_gate import group_by_finding
 from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy
 from mesosctl.support.text import host_list
-
-COLOURS = {Way.DIRECT: "green", Way.PROXY: "cyan", Way.UNKNOWN: "bright_black"}
 
 
 @click.group()
@@ -106,8 +105,8 @@ def set_(
     Without URL, the inventory's proxy is used. With URL, that address is also written to the inventory. The proxy's
     credentials and the list of addresses that bypass it are kept.
 
-    The hosts first test the proxy. Nothing is changed if the proxy rejects the credentials, or if no host can reach it
-    although the current proxy works. The command then shows what will change, and asks for confirmation.
+    The hosts first test the proxy. Nothing is changed if the proxy rejects the credentials, or if a host would no
+    longer get its package index. The command then shows what will change, and asks for confirmation.
 
     Agents and Docker restart if their settings change, on one host first and then in batches. Tasks keep running with
     the previous settings, and the command lists their apps.
@@ -251,7 +250,7 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
 
 def _show_routes(report: Report, review: RoutesReview, *, verbose: bool) -> None:
     """Print the text output of `proxy test`: route tables, login attempts, overriding files and failed hosts."""
-    for line in _format_route_tables(review.tools_and_routes):
+    for line in format_route_tables(review.tools_and_routes):
         echo(line)
     # `group_by_finding` yields each distinct result once, with the hosts that have it.
     for hosts, trial in group_by_finding(review.trials):
@@ -287,9 +286,9 @@ def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
 
 
 def _print_finding(hosts: Sequence[str], finding: ProxyTrial | ProxyOverride, colour: str) -> None:
-    echo(click.style(f"{host_list(hosts, 60)}: {finding.message}", fg=colour))
+    echo(f"{host_list(hosts, 60)}: {finding.message}", colour=colour, wrap=True, escape=True)
     if finding.fix:
-        echo(f"  → {finding.fix}")
+        echo(f"  → {finding.fix}", wrap=True)
 
 
 def _print_failures(report: Report, *, verbose: bool) -> None:
@@ -336,74 +335,3 @@ def _wrap_value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
     lines[-1] += mark
     yield f"{head}{lines[0]}"
     yield from (f"{'':<{len(head)}}{line}" for line in lines[1:])
-
-
-def _format_route_tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) -> Iterator[str]:
-    """Yield the lines of one table for each group of hosts that have the same tools and routes.
-
-    `routes_by_host` maps each host to the names of its installed tools and to its routes.
-    """
-    groups: dict[tuple[frozenset[str], tuple[Route, ...]], list[str]] = {}
-    for host, (installed, routes) in routes_by_host.items():
-        groups.setdefault((installed, tuple(routes)), []).append(host)
-
-    # A probe is the code that tests one tool, and it has the same name as that tool.
-    probes = proxy_routes.list_probes()
-    for (installed, group_routes), hosts in groups.items():
-        yield click.style(host_list(hosts, 80), bold=True)
-        yield from _format_route_table(group_routes, [probe.name for probe in probes if probe.name in installed])
-        absent = [probe.name for probe in probes if probe.is_reported_if_missing and probe.name not in installed]
-        if absent:
-            yield f"  not installed: {', '.join(absent)}"
-        yield ""
-
-
-def _format_route_table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
-    """Yield a table with a row for each address and a column for each tool, followed by its legend."""
-    tested_addresses = {route.address for route in routes}
-    cells = {(route.tool, _choose_row_address(route, tested_addresses)): route for route in routes}
-    addresses = list(dict.fromkeys(address for _, address in cells))
-    address_width = max(map(len, addresses), default=0) + 2
-
-    yield f"  {'':<{address_width}}" + "".join(f"{tool:<9}" for tool in tools)
-    for address in addresses:
-        row = (_format_cell(cells.get((tool, address))) for tool in tools)
-        yield f"  {address:<{address_width}}{''.join(row)}".rstrip()
-    yield from _format_legend(routes)
-
-
-def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
-    """Yield the proxies that the routes use, and an explanation of each mark in the table.
-
-    `!` marks a route that differs from what the inventory declares (`route.wrong`). `*` marks a route that differs for
-    a good reason: the tool cannot be configured for the declared route, and `route.excuse` explains why. `?` marks an
-    unknown route.
-    """
-    proxies = sorted({route.via for route in routes if route.via})
-    if proxies:
-        yield f"  proxy: {', '.join(proxies)}"
-    for excuse in sorted({route.excuse for route in routes if route.excuse}):
-        excused = dict.fromkeys(route.tool for route in routes if route.excuse == excuse)
-        yield f"  * declared as direct; {', '.join(excused)}: {excuse}"
-    if any(route.wrong for route in routes):
-        yield click.style("  ! not as declared", fg="red")
-    if any(route.way is Way.UNKNOWN for route in routes):
-        yield "  ? unknown: the Docker daemon is not running, or the host cannot isolate a tool from the network"
-
-
-def _choose_row_address(route: Route, tested_addresses: Set[str]) -> str:
-    """Return the address of the row that shows this route.
-
-    A git:// address shares the row of the matching http:// address, if the http:// address was tested too.
-    """
-    http_address = route.address.replace("git://", "http://")
-    return http_address if http_address in tested_addresses else route.address
-
-
-def _format_cell(route: Route | None) -> str:
-    """Return the coloured cell for a route, with one of the marks that `_format_legend` explains."""
-    if route is None:
-        return f"{'':<9}"
-    mark = "!" if route.wrong else "*" if route.excuse else ""
-    text = "?" if route.way is Way.UNKNOWN else f"{route.way}{mark}"
-    return click.style(f"{text:<9}", fg="red" if route.wrong else COLOURS[route.way])
