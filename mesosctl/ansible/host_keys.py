@@ -14,6 +14,7 @@ from mesosctl.engine import probe
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.context import ClusterReader
 from mesosctl.resources.program import assemble_program
@@ -28,8 +29,8 @@ module picks the same key, and running that command later does not change the kn
 # Shell code that prints the public host keys of the host's own sshd. It asks `sshd -T` for the key files, and falls
 # back on the default paths. `tell NAME VALUE` is mesosctl's shell function for reporting a value. The function prints
 # `$n NAME VALUE`, where `$n` is a random marker that distinguishes reported values from other output.
-PRINT_SSHD_KEYS = """_keys=$(sshd -T 2>/dev/null | sed -n 's/^hostkey //p')
-for _key in ${_keys:-/etc/ssh/ssh_host_*_key}; do
+PRINT_SSHD_KEYS = f"""{ASK_SSHD}_keys=$(ask_sshd hostkey | cut -d ' ' -f 2-)
+for _key in ${{_keys:-/etc/ssh/ssh_host_*_key}}; do
 	if [ -f "$_key.pub" ]; then tell key "$(cat "$_key.pub")"; fi
 done
 """

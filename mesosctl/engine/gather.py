@@ -41,6 +41,7 @@ from mesosctl.facts import (
 )
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra, mark_not_gathered
+from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble_program, without_comments, without_indentation
 from mesosctl.resources.reader import LockWaitCallback, ignore_progress
@@ -154,7 +155,7 @@ def _build_facts_program(
         settings |= topic.variables(cluster, host)
 
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
-    body = [f"{variables}\n", _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
+    body = [f"{variables}\n", ASK_SSHD, _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
     if deep:
         body.append(
             deep_facts.build_program(cluster, host, prerequisites=prerequisites, package_sources=package_sources)

@@ -12,17 +12,21 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import field
 
+from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model.known_hosts import matches_patterns
 from mesosctl.support.frozen import frozen
 
+_KEYWORDS = (
+    "permitrootlogin|pubkey[a-z]*|authenticationmethods|authorizedkeysfile|(allow|deny)(users|groups)"
+    "|trustedusercakeys|gssapiauthentication"
+)
 # The command first splits SSH_CONNECTION, so that $3 and $4 are the address and port at which the current login has
 # arrived. It then asks sshd for the settings that would apply if root connected to that address from the master, and
 # keeps the relevant keywords. Finally it prints whether the host has a Kerberos keytab, and root's groups.
-SSHD_SETTINGS_COMMAND = """(
-	set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}
-	PATH=$PATH:/usr/sbin sshd -T -C "user=root,host=$master,addr=$master,laddr=$3,lport=$4" 2>/dev/null |
-		grep -E -e '^(permitrootlogin|pubkey|authenticationmethods|authorizedkeysfile|(allow|deny)(users|groups))' \\
-			-e '^(trustedusercakeys|gssapiauthentication)'
+SSHD_SETTINGS_COMMAND = f"""(
+	{ASK_SSHD}
+	set -- ${{SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}}
+	ask_sshd '{_KEYWORDS}' "user=root,host=$master,addr=$master,laddr=$3,lport=$4"
 	[ ! -s /etc/krb5.keytab ] || echo keytab
 	echo "groups $(id -Gn root)"
 )"""
@@ -42,7 +46,7 @@ class RootLogin:
     """
 
     settings: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The values of each sshd keyword, in lower case as sshd prints it.
+    """The values of each sshd keyword. The keywords are in lower case.
 
     The extra key `groups` lists root's groups, and the key `keytab` is present if the host has a Kerberos keytab.
     """

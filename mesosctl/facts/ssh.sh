@@ -1,4 +1,5 @@
-# Facts about the SSH server of a host and the keys that open it; read by ssh.py. See host.sh for tell and note.
+# Facts about the SSH server of a host and the keys that open it; read by ssh.py. See host.sh for tell and note,
+# and sshd_query.py for ask_sshd.
 #
 # It follows accounts.sh, which has set ssh_user. Set by the head of the program: node_key (the private half of the nodes'
 # key on a master, below root's home; "" elsewhere), node_key_sum (SHA-256 of the control machine's copy), and ssh_port
@@ -20,7 +21,8 @@ _connection="host=$1,addr=$1,laddr=$3,lport=$4"
 report_keys_of() {
 	look_up_account "$1" || return 0
 	_rest=
-	[ -z "$_sshd" ] || _rest=$("$_sshd" -T -C "user=$1,$_connection" 2>/dev/null | sed -n 's/^authorizedkeysfile \([^ ]*\).*/\1/p')
+	[ -z "$_sshd" ] || _rest=$(ask_sshd authorizedkeysfile "user=$1,$_connection")
+	_rest=${_rest#* } && _rest=${_rest%% *}
 
 	# Without an answer, sshd's default applies. The tokens are those of sshd_config(5).
 	_rest=${_rest:-.ssh/authorized_keys} _path=

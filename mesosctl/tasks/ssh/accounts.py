@@ -16,6 +16,7 @@ import functools
 import importlib.resources
 import re
 
+from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import Cluster
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.program import without_comments
@@ -86,4 +87,4 @@ def _build_program_for_pattern(pattern: str, *, is_thorough: bool) -> str:
 
 @functools.cache
 def _load_functions() -> str:
-    return without_comments(importlib.resources.files(__package__).joinpath("accounts.sh").read_text())
+    return ASK_SSHD + without_comments(importlib.resources.files(__package__).joinpath("accounts.sh").read_text())

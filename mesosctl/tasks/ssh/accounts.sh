@@ -90,7 +90,8 @@ each_file() {
 # is_read_by_sshd: whether it takes the account's keys from the file. In doubt it does.
 is_read_by_sshd() {
 	if printf '%s\n' "$settings" | grep -qiE '^match (.*[[:blank:]])?(address|host|local|rdomain|version)'; then return 0; fi
-	effective=$(sshd -T -C "user=$user,host=localhost,addr=127.0.0.1" 2>/dev/null | grep '^authorizedkeysfile ') || return 0
+	effective=$(ask_sshd authorizedkeysfile "user=$user,host=localhost,addr=127.0.0.1")
+	[ -n "$effective" ] || return 0
 	files_for "$(printf '%s\n' "$effective" | patterns_in)" | grep -qxF -e "$file"
 }
 

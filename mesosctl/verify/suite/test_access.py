@@ -20,6 +20,7 @@ import pytest
 from testinfra.host import Host
 
 from mesosctl.facts import root_login
+from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.shared_files import KNOWN_HOSTS, LIMITS
@@ -78,15 +79,15 @@ def list_authorized_keys_files(host: Host, user: UserAccount) -> list[str]:
     # into the client's address and port ($1, $2) and the server's address and port ($3, $4). `sshd -T` prints nothing
     # if sshd's runtime directory is missing. The default path is assumed in that case.
     configured = host.run(
-        "set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}; PATH=$PATH:/usr/sbin sshd -T "
-        "-C user=%s,host=$1,addr=$1,laddr=$3,lport=$4 | sed -n 's/^authorizedkeysfile //p'",
+        ASK_SSHD + "set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}; "
+        "ask_sshd authorizedkeysfile user=%s,host=$1,addr=$1,laddr=$3,lport=$4",
         user.name,
     )
 
     tokens = {"%%": "%", "%h": user.home, "%u": user.name, "%U": str(user.uid)}
     paths = [
         re.sub("%[%huU]", lambda match: tokens[match[0]], path.removeprefix("~/"))
-        for path in configured.stdout.split() or [".ssh/authorized_keys"]
+        for path in configured.stdout.split()[1:] or [".ssh/authorized_keys"]
     ]
     return [path if path.startswith("/") else f"{user.home}/{path}" for path in paths if path != "none"]
 
