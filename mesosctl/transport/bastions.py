@@ -16,12 +16,16 @@ from mesosctl.transport import TransportError
 if TYPE_CHECKING:
     from concurrent.futures import Future
 
+    from mesosctl.transport.endpoint import SshEndpoint
     from mesosctl.transport.host_keys import HostKey
     from mesosctl.transport.server_connection import ServerConnection
 
 
 class BastionError(TransportError):
     """The connection to a bastion has failed, so every host behind it would fail in the same way."""
+
+    bastions: tuple[SshEndpoint, ...] = ()
+    """All bastions on the way to the host."""
 
 
 class Login(NamedTuple):

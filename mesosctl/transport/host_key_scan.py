@@ -14,15 +14,25 @@ import threading
 from collections.abc import Container, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from enum import StrEnum
+from itertools import compress
 
+from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.known_hosts import SYSTEM_ROUTE_COMMENT, KnownHosts, format_known_hosts_name
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
+from mesosctl.transport.bastions import BastionError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint, get_ssh_destination
-from mesosctl.transport.host_keys import INVENTORY, HostKey, StoredKeys, TrustedKeys, verify_host_key
+from mesosctl.transport.host_keys import (
+    INVENTORY,
+    UNTRUSTED_KEY_CAUSES,
+    HostKey,
+    StoredKeys,
+    TrustedKeys,
+    verify_host_key,
+)
 from mesosctl.transport.ssh import SshTransport
 
 
@@ -55,6 +65,13 @@ class HostKeyScan:
     stored: tuple[HostKey, ...] = ()
     problem: TransportError | None = None
     is_routed_by_system_config: bool = False
+    bastions: tuple[SshEndpoint, ...] = ()
+    """The bastions on the way to a host, if the scan has failed at one of them."""
+
+    def is_waiting_for(self, servers: Container[tuple[str, int]]) -> bool:
+        """Return whether the scan may get further once these servers, given by address and port, are trusted."""
+        lacks_trust = self.problem is not None and self.problem.cause in UNTRUSTED_KEY_CAUSES
+        return lacks_trust and any((bastion.address, bastion.port) in servers for bastion in self.bastions)
 
     @property
     def pinned(self) -> bool:
@@ -124,6 +141,7 @@ class _Scanner:
                 names=(),
                 state=State.UNREACHABLE,
                 problem=error,
+                bastions=error.bastions if isinstance(error, BastionError) else (),
             )
         return None
 
@@ -177,6 +195,22 @@ def select_verifiable_hosts(cluster: DeclaredCluster, hosts: Iterable[Host]) -> 
         if stored.keys or stored.authorities:
             verifiable_hosts.append(host)
     return verifiable_hosts
+
+
+def select_hosts_behind_unknown_bastions(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[Host]:
+    """Return the hosts whose route has a bastion without a stored key or CA. No server is contacted."""
+    endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
+
+    def has_unknown_bastion(host: Host) -> bool:
+        try:
+            _, *bastions = endpoints.resolve(host).iter_hops()
+        except MesosctlError:
+            return False  # The login to this host reports the unreadable ssh_config.
+        return not all(stored.keys or stored.authorities for stored in map(trusted.look_up, bastions))
+
+    # Resolving a host may run `ssh -G`.
+    with ThreadPoolExecutor() as pool:
+        return list(compress(hosts, pool.map(has_unknown_bastion, hosts)))
 
 
 def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:

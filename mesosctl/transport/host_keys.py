@@ -72,6 +72,8 @@ def parse_key(text: str, source: str) -> HostKey | None:
 SYSTEM_KNOWN_HOSTS = Path("/etc/ssh/ssh_known_hosts")
 INVENTORY = "the inventory"
 """The `HostKey.source` of keys that are pinned in the inventory."""
+UNTRUSTED_KEY_CAUSES = ("host-key-unknown", "host-key-changed")
+"""The causes of the errors that `verify_host_key` raises."""
 PINNED_KEY_CHANGED_FIX = (
     "someone may be intercepting the connection, or the host was reinstalled: ask its owner, compare the fingerprint, "
     "then correct host_keys in the inventory"

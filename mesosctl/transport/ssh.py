@@ -40,7 +40,7 @@ from mesosctl.transport import Completed, LoginMethod, TransportError
 from mesosctl.transport.algorithms import NoCommonAlgorithm
 from mesosctl.transport.bastions import BastionError, Bastions, Login, get_shared_bastions
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
-from mesosctl.transport.host_keys import HostKey, StoredKeys, TrustedKeys, verify_host_key
+from mesosctl.transport.host_keys import UNTRUSTED_KEY_CAUSES, HostKey, StoredKeys, TrustedKeys, verify_host_key
 from mesosctl.transport.keyring import Keyring, KeyringWithoutClusterKey, SingleKeyKeyring
 from mesosctl.transport.login import HostKeyCheck, LoginAttempt, LoginHistory, LoginRefused, NeedsOpenSsh
 from mesosctl.transport.login_answers import LoginAnswers, StaleQuestion, remove_control_characters
@@ -76,6 +76,7 @@ class SshTransport:
         self._bastions = get_shared_bastions() or Bastions()
         self._stored_bastion_keys: dict[Hashable, StoredKeys] = {}
         self._scanned_bastions: set[Hashable] = set()
+        self._untrusted_bastions: dict[Hashable, TransportError] = {}
         self._has_openssh = is_openssh_installed()
         self.prompts = current_prompts()
         self.interrupted = False
@@ -295,6 +296,9 @@ class SshTransport:
         route = _identify_route(jump)
 
         def log_in_to_bastion() -> Login:
+            # sshd would block this machine if every host behind the bastion began a login there and abandoned it.
+            if earlier_error := self._untrusted_bastions.get(route):
+                raise earlier_error
             users_connection = self._find_users_connection(jump)
             login = Login(users_connection, None) if users_connection else self._log_in(jump, check, prompts)
             self._unregister(login.connection)  # `Bastions` closes it
@@ -311,9 +315,12 @@ class SshTransport:
             elif check is not verify_host_key:
                 self._scan_shared_bastion(jump, check)
         except TransportError as error:
-            raise BastionError(
-                error.cause, f"its bastion {jump.name}: {error.what}", host=endpoint.host, fix=error.fix
-            ) from None
+            if error.cause in UNTRUSTED_KEY_CAUSES:
+                self._untrusted_bastions[route] = error
+            what = f"its bastion {jump.name}: {error.what}"
+            failure = BastionError(error.cause, what, host=endpoint.host, fix=error.fix)
+            failure.bastions = tuple(jump.iter_hops())
+            raise failure from None
         return login.connection
 
     def _scan_shared_bastion(self, bastion: SshEndpoint, on_key: HostKeyCheck) -> None:

@@ -50,7 +50,8 @@ def confirm_keys(plan: TrustPlan) -> None:
     commands = dict.fromkeys(FINGERPRINT_COMMAND.format(algorithm=_get_algorithm(key.type)) for key in keys)
     instructions = "\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands])
     question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
-    questions.confirm(question, preface=instructions, declined="no key was stored")
+    declined = "no further key was stored" if plan.follows_stored_keys else "no key was stored"
+    questions.confirm(question, preface=instructions, declined=declined)
 
 
 def _get_algorithm(key_type: str) -> str:

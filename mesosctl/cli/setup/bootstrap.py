@@ -26,6 +26,7 @@ from mesosctl.cli.common import (
     inventory_option,
     run_options_with_stages,
 )
+from mesosctl.cli.host_trust import trust_new_hosts
 from mesosctl.cli.output import summary, versions
 from mesosctl.cli.output.tasks_and_volumes import format_deleted_volumes, format_killed_tasks
 from mesosctl.cli.questions import require_operator
@@ -89,7 +90,7 @@ def bootstrap(
     if is_interactive:
         # Fail now if nobody is at the terminal.
         require_operator()
-        _trust_new_hosts(session)
+        trust_new_hosts(session)
 
     operation = Bootstrap("plan" if dry_run else "bootstrap", use_canary=not no_canary, preflight=is_interactive)
     view = BootstrapView(session, yes=yes, diff=diff)
@@ -115,29 +116,6 @@ def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], option
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
     view = BootstrapView(session, yes=False, diff=True)
     return session.perform(Bootstrap("plan"), view, yes=False, dry_run=True, accepted=accepted)
-
-
-def _trust_new_hosts(session: Session) -> None:
-    """Show the fingerprints of the hosts whose SSH keys are unknown, and store the keys if the operator agrees.
-
-    This never replaces a stored key. If a host's key has changed, mesosctl refuses to connect until the operator runs
-    `hosts trust --replace`.
-    """
-    from mesosctl.cli.output import fingerprints
-    from mesosctl.operations.access.host_trust import find_hosts_without_keys, plan_trust
-
-    hosts = find_hosts_without_keys(session.cluster, session.limit.hosts)
-    if not hosts:
-        return
-
-    trust_plan = plan_trust(session.cluster, hosts)
-    if trust_plan.unconfirmed:
-        fingerprints.show_keys(trust_plan)
-        fingerprints.confirm_keys(trust_plan)
-        echo()
-
-    trust_plan.apply()
-    session.reload()
 
 
 @dataclass

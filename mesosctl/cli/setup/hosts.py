@@ -108,26 +108,31 @@ def trust(
       mesosctl hosts trust --replace a3
     """
     from mesosctl.cli.output import fingerprints
-    from mesosctl.operations.access.host_trust import plan_trust
+    from mesosctl.operations.access.host_trust import plan_trust, trust_hosts
+
+    def confirm(plan: TrustPlan) -> None:
+        if plan.follows_stored_keys:
+            echo()
+        fingerprints.show_keys(plan)
+        if plan.unconfirmed and not yes:
+            fingerprints.confirm_keys(plan)
 
     cluster = load_inventory(inventory, require_secrets=False)
-    # This fetches the keys and decides which of them to trust. Nothing is stored until `plan.apply()`.
-    plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)
+    selected_hosts = parse(limit, cluster).hosts
 
     # If --output asks for JSON or YAML, the fingerprints are not printed as text.
     with text_hidden_by(output):
-        fingerprints.show_keys(plan)
         if dry_run:
+            plan = plan_trust(cluster, selected_hosts, replace=replace, expect=expect)
+            fingerprints.show_keys(plan)
             render(
                 plan,
                 output,
                 document=lambda plan: [_make_server_document(decision.server) for decision in plan.decisions],
             )
             return ExitCode.CHANGES_PENDING if plan.to_store else ExitCode.OK
-        if plan.unconfirmed and not yes:
-            fingerprints.confirm_keys(plan)
+        plan = trust_hosts(cluster, selected_hosts, confirm=confirm, replace=replace, expect=expect)
 
-    plan.apply()
     render(
         plan, output, text=partial(_show_stored_count, cluster.state_dir / "known_hosts"), document=_make_trust_document
     )

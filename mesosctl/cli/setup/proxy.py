@@ -39,6 +39,7 @@ from mesosctl.cli.common import (
     remember_inventory,
     run_options,
 )
+from mesosctl.cli.host_trust import trust_new_hosts
 from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.output.route_tables import format_route_tables
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
@@ -122,6 +123,8 @@ def set_(
             where=str(inventory),
             fix="give its URL, or set one under `proxy:`; or restore the previous settings with: mesosctl proxy unset",
         )
+    if not (yes or dry_run):
+        trust_new_hosts(session)
     return session.perform(SetProxy(url), ProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 

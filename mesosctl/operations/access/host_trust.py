@@ -1,8 +1,4 @@
-"""Decides which SSH host keys to trust, for `mesosctl hosts trust` and for an interactive `mesosctl bootstrap`.
-
-`plan_trust` asks the SSH servers of the hosts and their bastions for their keys, and returns a `TrustPlan` with a
-decision on each key. The caller lets the operator confirm the new fingerprints. Applying the plan then stores the keys
-in the cluster's own known_hosts file. A key is "pinned" if the inventory lists the key under `host_keys`.
+"""Decides which SSH host keys to trust, and stores them in the cluster's own known_hosts file.
 
 Most commands that change something are subclasses of `Operation`, which begins by logging in to the hosts. This module
 cannot use `Operation`, because a login needs a host key that is already trusted.
@@ -12,17 +8,25 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 
 from mesosctl.errors import UsageError
+from mesosctl.inventory.load import load_inventory
 from mesosctl.model import DeclaredCluster, Host
 from mesosctl.settings import host_range
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks.identity import servers
-from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, select_unstored, store
+from mesosctl.transport.host_key_scan import (
+    HostKeyScan,
+    State,
+    scan,
+    select_hosts_behind_unknown_bastions,
+    select_unstored,
+    store,
+)
 
 
 class KeyVerdict(Enum):
@@ -67,6 +71,8 @@ class TrustPlan:
 
     cluster: DeclaredCluster
     decisions: Sequence[KeyDecision]
+    follows_stored_keys: bool = False
+    """Whether this command has already stored the keys of bastions, in order to reach these servers."""
 
     @property
     def added(self) -> list[KeyDecision]:
@@ -109,9 +115,65 @@ def plan_trust(
     """
     fingerprints = _parse_expect_option(expect)
     scans = scan(cluster, _adopt_system_ssh_config(hosts, replace))
+    return _decide_on_keys(cluster, scans, _check_options(scans, replace, fingerprints), fingerprints)
 
-    replace = _parse_replace_option(replace, scans)
-    _require_scanned("--expect", fingerprints, scans)
+
+def trust_hosts(
+    cluster: DeclaredCluster,
+    hosts: Sequence[Host],
+    *,
+    confirm: Callable[[TrustPlan], None],
+    replace: Collection[str] = (),
+    expect: Iterable[str] = (),
+) -> TrustPlan:
+    """Fetch and store the keys of the hosts and their bastions, and return all decisions.
+
+    A bastion gets no password or one-time code until its key is trusted, so the servers behind it may need a further
+    round. `confirm` is called with each round's keys before they are stored, and raises to refuse them. The other
+    arguments are those of `plan_trust`.
+    """
+    fingerprints = _parse_expect_option(expect)
+    scans = scan(cluster, _adopt_system_ssh_config(hosts, replace))
+    replaceable = _check_options(scans, replace, fingerprints)
+    decisions: list[KeyDecision] = []
+    decided: set[tuple[str, int]] = set()
+
+    while True:
+        plan = _decide_on_keys(cluster, scans, replaceable, fingerprints)
+        added = {(decision.server.address, decision.server.port) for decision in plan.added} - decided
+        waiting = [server.host for server in scans if server.is_waiting_for(added)]
+        ready = [decision for decision in plan.decisions if not decision.server.is_waiting_for(added)]
+
+        plan = TrustPlan(cluster, ready, follows_stored_keys=bool(decisions))
+        confirm(plan)
+        plan.apply()
+        decisions += ready
+        if not waiting:
+            return TrustPlan(cluster, decisions)
+
+        # If a bastion is also a host of the cluster, the loaded inventory still has its previous key.
+        cluster = load_inventory(cluster.path, require_secrets=False)
+        decided = {(decision.server.address, decision.server.port) for decision in decisions if decision.server.key}
+        scans = scan(cluster, _adopt_system_ssh_config([cluster.host(name) for name in waiting], replace))
+        scans = [server for server in scans if server.host in waiting or (server.address, server.port) not in decided]
+
+
+def _check_options(scans: Sequence[HostKeyScan], replace: Iterable[str], expected: Iterable[str]) -> set[str]:
+    """Return the servers that --replace refers to. Raises UsageError if it or --expect refers to an unknown server."""
+    names = {server.host for server in scans} | {bastion.name for server in scans for bastion in server.bastions}
+    replaceable = _parse_replace_option(replace, names)
+    for name in expected:
+        if name not in names:
+            raise _make_not_selected_error("--expect", name)
+    return replaceable
+
+
+def _decide_on_keys(
+    cluster: DeclaredCluster,
+    scans: Sequence[HostKeyScan],
+    replace: Collection[str],
+    fingerprints: Mapping[str, set[str]],
+) -> TrustPlan:
     for server in scans:
         if server.pinned and server.host in replace and not server.is_routed_by_system_config:
             raise UsageError(
@@ -134,13 +196,16 @@ def plan_trust(
 
 
 def find_hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
-    """Return the hosts that a command for the `selected` hosts would contact, but whose keys are not stored yet.
+    """Return the hosts that a command for `selected` would contact, if their or a bastion's key is missing.
 
     Besides the selected hosts, a command always contacts the hosts of ZooKeeper and the masters. The imported function
     `servers` returns those hosts; its name does not refer to SSH servers.
     """
     contacted = {host.name for host in (*selected, *servers(cluster))}
-    return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
+    hosts = [host for host in cluster.hosts if host.name in contacted]
+    known_hosts = [host for host in hosts if host.host_keys]
+    cut_off = {host.name for host in select_hosts_behind_unknown_bastions(cluster, known_hosts)}
+    return [host for host in hosts if not host.host_keys or host.name in cut_off]
 
 
 def _choose_verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyVerdict:
@@ -169,13 +234,12 @@ def _adopt_system_ssh_config(hosts: Sequence[Host], replace: Iterable[str]) -> l
     return [dataclasses.replace(host, adopts_system_ssh_config=host.name in names) for host in hosts]
 
 
-def _parse_replace_option(values: Iterable[str], scans: Sequence[HostKeyScan]) -> set[str]:
+def _parse_replace_option(values: Iterable[str], scanned: set[str]) -> set[str]:
     """Return the scanned servers that the values of --replace refer to.
 
     Each value is a comma-separated list of hosts and ranges. A range may include hosts that do not exist. Raises
     UsageError if a host or a range matches no scanned server.
     """
-    scanned = {server.host for server in scans}
     names: set[str] = set()
     for word in (word.strip() for value in values for word in value.split(",")):
         matches = {word} if word in scanned else scanned.intersection(_expand_host_range(word))
@@ -210,13 +274,6 @@ def _parse_expect_option(expect: Iterable[str]) -> Mapping[str, set[str]]:
             )
         fingerprints.setdefault(name, set()).add(fingerprint)
     return fingerprints
-
-
-def _require_scanned(option: str, names: Iterable[str], scans: Sequence[HostKeyScan]) -> None:
-    scanned = {server.host for server in scans}
-    for name in names:
-        if name not in scanned:
-            raise _make_not_selected_error(option, name)
 
 
 def _make_not_selected_error(option: str, name: str) -> UsageError:
