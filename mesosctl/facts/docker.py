@@ -109,6 +109,11 @@ class DockerFacts:
 
     This cannot be detected on a host that has not downloaded apt's package lists.
     """
+    has_addrtype_module: bool = False
+    """Whether the running kernel has the module xt_addrtype without a package that mesosctl has installed.
+
+    It is collected only for kernels of RHEL 10 and later.
+    """
     podman: bool = False
     """Whether no engine is installed, and `docker` is a command of Podman."""
 
@@ -169,6 +174,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         sources=tuple(AptSource(*words) for line in answer.all("docker_source") if len(words := line.split()) == 4),
         uses_centos_8_folder=bool(answer.first("docker_centos_8")),
         separate_client=bool(answer.first("docker_cli")),
+        has_addrtype_module=bool(answer.first("docker_addrtype")),
         podman=bool(answer.first("docker_podman")),
     )
 

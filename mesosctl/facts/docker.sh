@@ -155,3 +155,11 @@ if [ -n "$docker_repository" ] && command -v dpkg-query >/dev/null; then
 		note docker_cli 1
 	fi
 fi
+# From RHEL 10 on, a kernel may lack a module that dockerd needs. A package that mesosctl has installed for this kernel
+# remains among the engine's packages, so that `reset` removes it.
+if [ -n "$docker_repository" ] && read -r _release </proc/sys/kernel/osrelease; then
+	case $manifest in *"-modules-extra-${_release%.*}"*) _release= ;; esac
+	case $_release in
+	*.el[1-9][0-9]*) if [ -d /sys/module/xt_addrtype ] || modinfo xt_addrtype >/dev/null 2>&1; then note docker_addrtype 1; fi ;;
+	esac
+fi

@@ -47,9 +47,14 @@ list_updates() {
 	fi
 	_told=$(timeout 300 "$1" -q -y ${readable_only:-} $(holding "$1" "$2") check-update 2>&1)
 	case $? in 0) return ;; 100) ;; *) return 1 ;; esac
+	# A row is `NAME.ARCHITECTURE VERSION-RELEASE REPOSITORY`. Its version tells it from a message, and is on the next line
+	# if the name is long.
 	_updates=$(printf '%s\n' "$_told" | awk '
 		/^Obsoleting/ { exit }
-		/^[^ ]/ && sub(/\.(noarch|x86_64|aarch64|i[3-6]86)$/, "", $1) && !seen[$1]++ { printf "%s%s", gap, $1; gap = " " }')
+		/^[^ ]/ { name = $1; if (NF == 1) next; version = $2 }
+		/^ / { version = $1 }
+		version ~ /^[^-]+-[^-]+$/ && sub(/\.[a-z][a-z0-9_]*$/, "", name) && !seen[name]++ { printf "%s%s", gap, name; gap = " " }
+		{ name = "" }')
 }
 
 # os_updates INDEX MANAGER HELD: apt removes no package for an update, and installs new ones such as a kernel.

@@ -115,11 +115,16 @@ def _list_kernel_packages(facts: Facts) -> tuple[str, ...]:
     dockerd needs the iptables module addrtype. From RHEL 10 on, that module is in a separate package, and the package's
     name includes the kernel's version.
     """
-    # For example, `6.12.0-55.el10.aarch64+64k` is the kernel `6.12.0-55.el10` in the variant `64k`.
-    kernel, _, variant = facts.kernel.partition(f".{facts.architecture}")
-    variant = variant.lstrip("+.")  # such as 64k, rt or debug
+    if facts.docker_engine.has_addrtype_module:
+        return ()
+
+    # For example, `6.12.0-55.el10.aarch64+64k` is the kernel `6.12.0-55.el10` in the variant `64k`. A build for a
+    # certain level of processors has an architecture such as `x86_64_v2`.
+    kernel, architecture, suffix = facts.kernel.partition(f".{facts.architecture}")
+    variant = re.sub(r"^_v\d+", "", suffix).lstrip("+.")  # such as 64k, rt or debug
     match = re.search(r"\.el(\d+)(uek)?", kernel)
-    if not match:
+    # Kernels from other makers do not follow the distribution's package names.
+    if not match or not architecture or ".elrepo" in kernel:
         return ()
     rhel_release, is_oracle_kernel = int(match[1]), bool(match[2])
     if rhel_release < 10:

@@ -85,6 +85,10 @@ def test_the_client_comes_along(system: str, version: str, separate: bool, clien
         ("6.12.0-124.8.1.el10_1.x86_64", ["kernel-modules-extra-6.12.0-124.8.1.el10_1"]),
         ("6.12.0-124.8.1.el10_1.x86_64+rt", ["kernel-rt-modules-extra-6.12.0-124.8.1.el10_1"]),
         ("6.12.0-100.28.2.el10uek.x86_64", ["kernel-uek-modules-extra-6.12.0-100.28.2.el10uek"]),
+        ("6.12.0-55.9.1.el10_0.x86_64_v2", ["kernel-modules-extra-6.12.0-55.9.1.el10_0"]),
+        ("6.12.0-55.9.1.el10_0.x86_64_v2+rt", ["kernel-rt-modules-extra-6.12.0-55.9.1.el10_0"]),
+        ("6.15.1-1.el10.elrepo.x86_64", []),
+        ("6.12.25-20250428.v8.1.el10", []),
         ("5.14.0-611.5.1.el9_7.x86_64", []),
         ("6.17.1-300.fc43.x86_64", []),
     ],
@@ -92,6 +96,11 @@ def test_the_client_comes_along(system: str, version: str, separate: bool, clien
 def test_dockerd_gets_the_modules_of_the_running_kernel(kernel: str, package: list[str]) -> None:
     found = installed(docker.resources(CLUSTER, AGENT, replace(REDHAT, kernel=kernel)))
     assert found == [*CE_PACKAGES, *package]
+
+
+def test_a_kernel_that_has_the_module_needs_no_package() -> None:
+    facts = replace(REDHAT, kernel="6.12.0-55.el10.x86_64", docker_engine=DockerFacts(has_addrtype_module=True))
+    assert installed(docker.resources(CLUSTER, AGENT, facts)) == [*CE_PACKAGES]
 
 
 @pytest.mark.parametrize(
