@@ -10,7 +10,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Sequence
 
-from mesosctl.model.report import HostFailure, ReportListener, Result
+from mesosctl.model.report import HostFailure, ReportListener, Result, StageNumbers
 
 
 class SerialListener:
@@ -22,6 +22,10 @@ class SerialListener:
         """The lock around each call. Other code that writes to the screen from a host's thread must hold this lock
         too.
         """
+
+    def stages_numbered(self, numbers: StageNumbers) -> None:
+        with self.turn:
+            self._listener.stages_numbered(numbers)
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         with self.turn:

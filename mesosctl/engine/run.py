@@ -54,6 +54,7 @@ from mesosctl.model.report import (
     ReportListener,
     Result,
     SilentListener,
+    StageNumbers,
     StageResult,
     Status,
     new_run_id,
@@ -366,6 +367,17 @@ class Run:
 
     # The other runs of the operation
 
+    @property
+    def ends_operation(self) -> bool:
+        """Whether this run releases all of the operation's locks, so that no other run will change a host."""
+        if not (self._lock and self._release_locks):
+            return False
+        return self._lock.possibly_locked.keys() <= self.report.hosts.keys()
+
+    def announce_stages(self, numbers: StageNumbers) -> None:
+        """Tell the listener which stages will run."""
+        self._listener.stages_numbered(numbers)
+
     def follow(self, survey: Run) -> None:
         """Reuse the facts and connections of `survey`, an earlier run on the same transport.
 
@@ -373,7 +385,6 @@ class Run:
         """
         self._survey = survey
         self._connections = survey._connections
-        # The operator has waited for the survey too, so count the survey's time as part of this run.
         # The operator has waited for the survey too, so count the survey's time as part of this run.
         self._started -= survey.report.seconds
 

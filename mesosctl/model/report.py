@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
@@ -191,8 +191,20 @@ def new_run_id() -> str:
     return f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 
 
+@frozen()
+class StageNumbers:
+    """The positions of a run's stages within their operation."""
+
+    by_stage: Mapping[str, int]
+    """The number of each stage that will run, in the order in which they run."""
+    total: int | None = None
+    """The number of the operation's last stage, or None if further runs may follow."""
+
+
 class ReportListener(Protocol):
     """Receives the progress of a run as it happens. The calls come from the worker threads, but only one at a time."""
+
+    def stages_numbered(self, numbers: StageNumbers) -> None: ...
 
     def stage_started(self, stage: str, hosts: list[str]) -> None: ...
 
@@ -208,6 +220,8 @@ class ReportListener(Protocol):
 
 class SilentListener:
     """A listener that does nothing, for callers who need only the report."""
+
+    def stages_numbered(self, numbers: StageNumbers) -> None: ...
 
     def stage_started(self, stage: str, hosts: list[str]) -> None: ...
 

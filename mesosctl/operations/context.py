@@ -35,6 +35,7 @@ from mesosctl.operations import gate, workflow
 from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.stage_counter import StageCounter
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
@@ -342,6 +343,7 @@ class ClusterWriter(ClusterReader):
     The lock expires unless it is renewed, so every script that changes a host also renews the lock.
     """
     change_log: ChangeLog = field(default_factory=ChangeLog)
+    stage_counter: StageCounter = field(default_factory=StageCounter)
     watch_apps: AppWatch | None = None
     """A function that waits for the apps to recover after a restart has ended their tasks.
 
@@ -375,7 +377,8 @@ class ClusterWriter(ClusterReader):
         Raises RefusedError if the safety checks refuse the steps.
         """
         with self._open_writing_run(steps, quiet=False, release_locks=release_locks) as run:
-            workflow.run_steps(run, steps, Mode(write=True, revert=revert, diff=diff), self._workflow_inputs())
+            inputs = replace(self._workflow_inputs(), stage_counter=self.stage_counter)
+            workflow.run_steps(run, steps, Mode(write=True, revert=revert, diff=diff), inputs)
 
         self.events.on_run_finished(run.report, may_change_hosts=True)
         return run.report

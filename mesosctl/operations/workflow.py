@@ -28,6 +28,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.operations import gate, hooks, record
 from mesosctl.operations.parts import ensemble, package_removals
 from mesosctl.operations.preparation import prepare_cluster_for_run
+from mesosctl.operations.stage_counter import StageCounter
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
@@ -59,6 +60,8 @@ class Inputs:
     """
     makes_ssh_keys: bool
     """Whether missing SSH keys are generated. False if the operation has already chosen the keys to install."""
+    stage_counter: StageCounter | None = None
+    """Numbers the stages for the progress display. A dry run has none."""
 
 
 def build_bootstrap_steps(limit: Limit) -> list[Step]:
@@ -88,6 +91,8 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
 
         if inputs.bundle and not mode.revert:
             steps = inputs.bundle.wrap_steps(steps)
+        if counter := inputs.stage_counter:
+            run.announce_stages(counter.number_stages(run, steps[::-1] if mode.revert else steps, cluster))
         run_stages(run, steps, mode, cluster=cluster)
     except KeyboardInterrupt:
         # Ctrl-C ends the run, but its caller still gets the report, so that the operator sees what was done.

@@ -42,7 +42,7 @@ def watch(
     elif uses_stderr:
         yield SilentListener()
     elif options.verbose:
-        yield VerboseLog(stages)
+        yield VerboseLog()
     else:
         with closing(StageLog(hosts, stages)) as log:
             yield log

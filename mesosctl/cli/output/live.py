@@ -23,7 +23,7 @@ from rich.text import Text
 
 from mesosctl.cli import keyboard
 from mesosctl.cli.output.phrases import format_stage_position
-from mesosctl.model.report import HostFailure, Result, Status
+from mesosctl.model.report import HostFailure, Result, StageNumbers, Status
 
 REFRESHES_PER_SECOND = 6
 """How many times a second the table is redrawn."""
@@ -72,15 +72,22 @@ class Board:
         self.stages = list(stages)
         self.position = ""
         """Which of the planned stages is running, such as `stage 4 of 10`."""
-        self._planned_stages = tuple(stages)
+        self._numbers = StageNumbers({})
         self.rows = {host: HostRow() for host in hosts}
+
+    def stages_numbered(self, numbers: StageNumbers) -> None:
+        """Keep only the columns of the stages that have begun or will run."""
+        self._numbers = numbers
+        self.stages = list(dict.fromkeys([*self._list_begun_stages(), *numbers.by_stage]))
+
+    def _list_begun_stages(self) -> list[str]:
+        return [name for name in self.stages if any(name in row.cells for row in self.rows.values())]
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         """Update the position. If the stage was not planned, insert its column after those that have begun."""
-        self.position = format_stage_position(stage, self._planned_stages) or self.position
+        self.position = format_stage_position(stage, self._numbers) or self.position
         if stage not in self.stages:
-            begun_stages = [name for name in self.stages if any(name in row.cells for row in self.rows.values())]
-            position = len(begun_stages)
+            position = len(self._list_begun_stages())
             self.stages = [*self.stages[:position], stage, *self.stages[position:]]
 
     def host_started(self, host: str, stage: str) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from mesosctl.model.report import Result, Status, Verb
+from mesosctl.model.report import Result, StageNumbers, Status, Verb
 from mesosctl.support.text import host_list, plural
 
 
@@ -34,10 +34,12 @@ def get_added_kind(result: Result) -> str:
     return result.effects[0].adds if len(result.effects) == 1 else ""
 
 
-def format_stage_position(stage: str, planned_stages: Sequence[str]) -> str:
-    """Return a text such as `stage 4 of 10`. Return "" for a command's only stage, and for one that was not planned."""
-    stages = list(dict.fromkeys(planned_stages))
-    return f"stage {stages.index(stage) + 1} of {len(stages)}" if stage in stages and len(stages) > 1 else ""
+def format_stage_position(stage: str, numbers: StageNumbers) -> str:
+    """Return a text such as `stage 4 of 10`. Return "" for a command's only stage, and for one without a number."""
+    number = numbers.by_stage.get(stage)
+    if not number or numbers.total == 1:
+        return ""
+    return f"stage {number} of {numbers.total}" if numbers.total else f"stage {number}"
 
 
 def format_on_hosts(hosts: Sequence[str], total: int) -> str:

@@ -23,7 +23,7 @@ from mesosctl.cli.output.failures import classify_failure, get_first_line
 from mesosctl.cli.output.phrases import describe_change, format_on_hosts, format_stage_position, get_added_kind
 from mesosctl.cli.screen import echo, wrap_message
 from mesosctl.engine.run import FACTS_STAGE
-from mesosctl.model.report import HostFailure, Result, Status
+from mesosctl.model.report import HostFailure, Result, StageNumbers, Status
 from mesosctl.operations import record
 from mesosctl.operations.bundles.stages import IMAGES, PARTS
 from mesosctl.support.text import plural
@@ -55,10 +55,11 @@ class StageLog:
 
     def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
         self._titles = TITLES | collect_stage_titles(stages)
-        self._planned_stages = [stage.name for stage in stages]
+        self._numbers = StageNumbers({})
         self._hosts = hosts
         self._stage = ""
         self._has_heading = False
+        self._has_results = False
         self._changes: dict[Result, set[str]] = {}
         """The changes of the current stage, each with the hosts that have made it."""
         self._failed_hosts: dict[tuple[str, str], list[str]] = {}
@@ -69,12 +70,15 @@ class StageLog:
         """For each step that is in progress on some host, the timer that will report the step as slow."""
         self._print_lock = threading.Lock()
 
+    def stages_numbered(self, numbers: StageNumbers) -> None:
+        self._numbers = numbers
+
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         # The same stage may be started several times. For example, ZooKeeper servers go through their stage one at a
         # time, so that a majority stays up.
         if stage != self._stage:
             self.close()
-            self._stage, self._has_heading = stage, False
+            self._stage, self._has_heading, self._has_results = stage, False, False
 
     def host_started(self, host: str, stage: str) -> None: ...
 
@@ -90,6 +94,7 @@ class StageLog:
     def result(self, host: str, stage: str, result: Result) -> None:
         self.stage_started(stage, [host])
         self._end_step(host)
+        self._has_results = True
         if result.status in CHANGE_STATUSES:
             self._changes.setdefault(replace(result, diff=""), set()).add(host)
 
@@ -119,6 +124,16 @@ class StageLog:
                 outcome = "interrupted" if cause == "interrupted" else _colour_status(Status.FAILED)
                 self._print(f"{outcome} like {first} {self._format_hosts(set(others))}")
 
+        # A silent stage would leave a gap in the numbers.
+        if self._has_results and not self._has_heading and format_stage_position(self._stage, self._numbers):
+            self._has_heading = True
+            log_line(wrap_message(f"{self._format_heading()}: nothing to do"))
+
+    def _format_heading(self) -> str:
+        heading = format_stage_heading(self._stage, self._titles)
+        position = format_stage_position(self._stage, self._numbers)
+        return f"{heading}, {position}" if position else heading
+
     def _end_step(self, host: str) -> None:
         """Record that a host has finished its step. Cancel the step's timer if no other host is still in that step."""
         step = self._step_by_host.pop(host, None)
@@ -138,9 +153,7 @@ class StageLog:
         with self._print_lock:
             if not self._has_heading:
                 self._has_heading = True
-                heading = format_stage_heading(self._stage, self._titles)
-                position = format_stage_position(self._stage, self._planned_stages)
-                log_line(f"{heading}, {position}" if position else heading)
+                log_line(self._format_heading())
             log_line(wrap_message(f"  {line}"))
 
 
@@ -170,16 +183,19 @@ def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[
 class VerboseLog:
     """Prints every event of every host as it happens, even for resources that need no change."""
 
-    def __init__(self, stages: Sequence[Stage] = ()) -> None:
-        self._planned_stages = [stage.name for stage in stages]
+    def __init__(self) -> None:
+        self._numbers = StageNumbers({})
         self._begun: dict[str, float] = {}
         self._counts: dict[str, dict[Status, int]] = {}
         self._stage = ""
 
+    def stages_numbered(self, numbers: StageNumbers) -> None:
+        self._numbers = numbers
+
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         if stage != self._stage:
             heading = f"== {stage}: {plural(len(hosts), 'host')}"
-            position = format_stage_position(stage, self._planned_stages)
+            position = format_stage_position(stage, self._numbers)
             log_line(f"{heading}, {position}" if position else heading)
         self._stage = stage
 

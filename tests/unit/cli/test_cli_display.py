@@ -20,7 +20,16 @@ from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import text_hidden_by
 from mesosctl.errors import ExitCode
-from mesosctl.model.report import HostFailure, HostReport, Report, Result, SilentListener, StageResult, Status
+from mesosctl.model.report import (
+    HostFailure,
+    HostReport,
+    Report,
+    Result,
+    SilentListener,
+    StageNumbers,
+    StageResult,
+    Status,
+)
 from mesosctl.resources.effects import parse_effects
 from mesosctl.resources.types import File, Packages, Resource, Service
 from mesosctl.support.text import host_list
@@ -221,13 +230,14 @@ class TestSharedFailures:
 
     def test_the_log_and_the_summary_print_one_excerpt_together(self, capsys):
         log = StageLog(self.NAMES, STAGES)
+        log.stages_numbered(StageNumbers({"agents": 8}, total=9))
         for name in self.NAMES:
             log.host_finished(name, "agents", self.fail(name))
         log.close()
         summary.show_text(report(*(host(name, failure=self.fail(name)) for name in self.NAMES)))
 
         assert capsys.readouterr().out.splitlines() == [
-            f"The agents (agents), stage 8 of {len(STAGES)}",
+            "The agents (agents), stage 8 of 9",
             "  a1: failed in the stage agents: service mesos-agent: no master leads [no-master]",
             "  failed like a1 on a2-a57",
             "",
@@ -264,12 +274,13 @@ def drawn(board: Board, width: int, height: int) -> list[str]:
 
 class TestLive:
     def test_a_row_for_each_host(self) -> None:
-        board = Board("bootstrap demo", ["h1", "h2"], ["prepare", "packages"])
+        board = Board("bootstrap demo", ["h1", "h2"], ["prepare", "packages", "ingress"])
         board.stage_started("facts", ["h1", "h2"])
         for name in ("h1", "h2"):
             board.host_started(name, "facts")
         board.host_finished("h1", "facts", None)
         board.host_finished("h2", "facts", FULL)
+        board.stages_numbered(StageNumbers({"prepare": 1, "packages": 2}, total=2))
         board.stage_started("prepare", ["h1"])
         board.host_started("h1", "prepare")
         board.result("h1", "prepare", Result(resource="file /a", status=Status.CHANGED))
