@@ -44,7 +44,10 @@ module Machines
 
   def self.read(file)
     inventory = parse(file)
-    machines = inventory["hosts"] ? of_hosts(inventory["hosts"]) : of_lists(inventory)
+    machines = of_hosts(inventory["hosts"] || {})
+    # Beside `hosts`, an entry of a list is a further machine unless it is the name or address of one of those hosts.
+    known = machines.flat_map { |machine| [machine.name.downcase, machine.address.downcase] }
+    machines += of_lists(inventory).reject { |machine| known.include?(machine.address.downcase) }
     machines.each do |machine|
       machine.name ||= machine.address
       machine.user ||= inventory.dig("ssh", "user") || "vagrant"

@@ -210,8 +210,10 @@ def build_document(
     """
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
-    for key in _HOST_LIST_KEYS:
-        if key in settings:
+    for key, value in settings.items():
+        # An inventory would read `ingress: [HOST]` as the list `ingresses`.
+        is_list_in_place_of_section = key in spec_lists.ALSO_SECTIONS and spec_lists.is_host_list(value)
+        if key in _HOST_LIST_KEYS or is_list_in_place_of_section:
             raise InventoryError(
                 "the hosts come from Ansible's groups",
                 where=f"{SETTINGS}.{key}",

@@ -10,7 +10,7 @@ of each key.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -23,7 +23,7 @@ from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, format_route, list_folders_named
-from mesosctl.settings.reader import ANY, SettingsReader
+from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.references import register_file
 from mesosctl.support.text import read_text
 from mesosctl.tasks.sections.ingress import Ingress
@@ -41,14 +41,19 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     The cluster is built even if some values are missing, so that the later checks can examine the rest. If `reader` has
     recorded an error, the result must not be used for anything but those checks.
     """
-    # An inventory gives its hosts either as one list for each role (`masters`, `agents` …), or as a mapping `hosts`.
+    # The mapping `hosts` decides the inventory's form. Lists beside it change no name, edition or ZooKeeper id.
     values = dict(values)
-    has_role_lists = spec_lists.uses_role_lists(reader)
+    has_role_lists = spec_lists.uses_role_lists(reader) and not reader.has_value(("hosts",))
+    mapped = values.get("hosts", {})
     values_by_host = _pop_declared_hosts(values, reader)
-    name = values.pop("name", None) or _derive_cluster_name(path, values_by_host)
+    name = values.pop("name", None) or _derive_cluster_name(
+        path, _list_masters(mapped) or _list_masters(values_by_host)
+    )
     ssh = values.pop("ssh", Ssh())
     zookeeper_ids = (
-        _number_zookeeper_servers(values_by_host) if has_role_lists else _read_zookeeper_ids(values_by_host, reader)
+        _number_zookeeper_servers(values_by_host)
+        if has_role_lists
+        else _read_zookeeper_ids(values_by_host, mapped, reader)
     )
 
     # Find the cluster's state folder on this machine.
@@ -91,6 +96,7 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
         name=name,
         origins=Origins(
             has_role_lists=has_role_lists,
+            hosts_from_lists=frozenset(() if has_role_lists else values_by_host.keys() - mapped.keys()),
             is_unnamed=not reader.has_value(("name",)),
             omits_selinux="selinux" not in values,
             takes_edition_from_hosts=takes_edition_from_hosts,
@@ -130,7 +136,7 @@ def _read_cached_edition(state: ClusterState) -> int:
 def _pop_declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:
     """Remove the hosts from `values`, and return the values of each host by its name.
 
-    An inventory gives its hosts either as a mapping `hosts`, or as one list for each role. Using both is an error.
+    An inventory gives its hosts as a mapping `hosts`, as one list for each role, or in both ways.
     """
     by_name: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
     if not spec_lists.uses_role_lists(reader):
@@ -141,26 +147,26 @@ def _pop_declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mappi
 
         return lists.convert_lists_to_hosts(values, reader)
 
-    for role, key in spec_lists.LISTS.items():
-        if values.pop(key, None) is not None:
-            message = "an inventory has either lists of hosts or `hosts`, not both"
-            reader.report_at_path((key,), message, expected=f"the role {role} in the `roles` of these hosts")
-    # Mark all hosts as invalid, so that the later checks do not report consequences of this error.
-    reader.invalidate(("hosts", ANY))
-    return by_name
+    from mesosctl.inventory.lists_beside_hosts import add_listed_roles
+
+    return add_listed_roles(by_name, values, reader)
 
 
-def _derive_cluster_name(path: Path, values_by_host: Mapping[str, dict[str, Any]]) -> str:
+def _derive_cluster_name(path: Path, masters: list[str]) -> str:
     """Return a name for a cluster whose inventory has none, derived from the file's path and the masters."""
     # Imported only when needed, because it loads OpenSSL.
     from mesosctl.inventory.unnamed import derive_provisional_name
 
-    masters = (
+    return derive_provisional_name(path, masters)
+
+
+def _list_masters(values_by_host: Mapping[str, dict[str, Any]]) -> list[str]:
+    """Return the addresses of the hosts with the role master."""
+    return [
         host_values.get("address", name)
         for name, host_values in values_by_host.items()
         if Role.MASTER in host_values.get("roles", ())
-    )
-    return derive_provisional_name(path, masters)
+    ]
 
 
 def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, values_by_host: Mapping[str, dict[str, Any]]) -> Path:
@@ -347,11 +353,13 @@ def _number_zookeeper_servers(values_by_host: Mapping[str, dict[str, Any]]) -> d
     return {name: number for number, name in enumerate(members, 1)}
 
 
-def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
+def _read_zookeeper_ids(
+    values_by_host: Mapping[str, dict[str, Any]], mapped_names: Collection[str], reader: SettingsReader
+) -> dict[str, int]:
     """Return the ZooKeeper id of each host with the role zookeeper, by host name.
 
     The inventory must give a `zookeeper_id` either to all these hosts or to none of them. If no host has an id, the
-    hosts are numbered in order, with a warning.
+    hosts are numbered in order, with a warning. Only the hosts in the mapping `hosts` (`mapped_names`) can have an id.
     """
     members = [name for name, host in values_by_host.items() if Role.ZOOKEEPER in host.get("roles", ())]
     explicit_ids = {
@@ -376,6 +384,7 @@ def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: Se
                 reader.report_at_path(
                     ("hosts", name),
                     f"`{name}` has no zookeeper_id, but other hosts have one",
+                    expected="" if name in mapped_names else "this host in `hosts`, because a list has no ids",
                     suggestion=f"`zookeeper_id: {free}`",
                 )
         return explicit_ids

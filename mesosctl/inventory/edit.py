@@ -9,7 +9,7 @@ An inventory gives its hosts in one of two forms, and the edits keep that form:
   An entry of such a list has the host's address, and may have a name, an SSH user and an SSH port.
 - The mapping `hosts`, with the settings of each host under its name.
 
-In both forms, `host.entry` is the bare address by which the inventory lists the host.
+Lists may also stand beside `hosts`. `host.entry` is the bare address by which the inventory lists the host.
 
 The optional mapping `host_settings` has further settings. Each of its sections is either named after one host, or is
 for a "set" of hosts. A set's section lists its members under the key `hosts`.
@@ -39,6 +39,7 @@ from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.settings.reader import KeyPath
+from mesosctl.support.addresses import is_address
 from mesosctl.support.atomic_files import replacing
 from mesosctl.support.text import decode_text, detect_utf16
 
@@ -61,16 +62,17 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     host, document = cluster.host(name), Document(data)
 
     where = f"from its lists and from {host_settings.KEY}" if document.value((host_settings.KEY,)) else "from its lists"
-    if not cluster.origins.has_role_lists:
+    is_mapped = not cluster.origins.is_declared_by_list(name)
+    if is_mapped:
         lines = document.line_numbers(("hosts", name))
-        where = f"in lines {lines[0]} to {lines[-1]}"
+        where = f"in lines {lines[0]} to {lines[-1]}" + (f" and {where}" if _find_role_lists(document) else "")
 
     with _refusing_unsafe_edits(path, f"delete the host {name} {where}, then bootstrap"):
         list_paths = (*_find_role_lists(document), *_find_set_lists(document))
         document = document.with_items(dict.fromkeys(list_paths, _make_host_replacer(host, lambda entry: [])))
         for section_path in _find_own_sections(document, host):
             document = document.without_key(section_path)
-        if not cluster.origins.has_role_lists:
+        if is_mapped:
             document = document.without_key(("hosts", name))
         document = _preserve_host_names(document, cluster, leaving=name)
     return _validate_edit(cluster, document.data)
@@ -98,8 +100,13 @@ def with_successor(
     data = read(path) if data is None else data
     cluster = _parse_cluster(path, data)
     host, document = cluster.host(old), Document(data)
+    is_mapped = not cluster.origins.is_declared_by_list(old)
 
     def make_list_entry(item: str) -> str:
+        # The mapping `hosts` describes the new host, so the list only has to refer to it.
+        if is_mapped:
+            return address if item == host.entry != host.name else new
+
         entry = host_entry.parse(item)
         # A host with `ssh.address` is reached through a gateway, at a forwarded port that leads only to that host. So
         # the new host must not inherit such a port.
@@ -123,7 +130,7 @@ def with_successor(
         document = document.with_items(role_list_changes | set_list_changes)
         for section_path in _find_own_sections(document, host):
             document = _with_copy_of_settings(document, section_path, make_set_member(section_path[-1]), keep=keep)
-        if not cluster.origins.has_role_lists:
+        if is_mapped:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
         document = _preserve_host_names(document, cluster, leaving="" if keep else old)
     return _validate_edit(cluster, document.data)
@@ -141,7 +148,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         settings["ssh"] = {**settings.get("ssh", {}), "user": peer.ssh.user}
 
     with _refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
-        if not cluster.origins.has_role_lists:
+        # A host that is named after its IP address came from a list, because `hosts` allows no such name.
+        if not cluster.origins.has_role_lists and not is_address(member.name):
             # If the recorded settings include an `address`, that value came from the host's section in `host_settings`,
             # and the section is still in the file. The entry in `hosts` must get `member.address` instead, so drop the
             # setting.
@@ -152,7 +160,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
             end = document.line_numbers(("hosts",)).stop
             return document.with_key(("hosts", member.name), entry, format_flow(entry), line=end).data
 
-        # The inventory has lists. Add the host to the list of each of its roles.
+        # Add the host to the list of each of its roles.
         ssh = settings.pop("ssh", {})
         settings.pop("zookeeper_id", None)
         name = None if member.name == derive_host_name(member.address) else member.name
@@ -166,7 +174,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
             key = find_list_key(document.node(()), role)
             # Without a list of their own, ZooKeeper and Marathon run on the masters. Creating such a list with only
             # this host would take the role away from the other masters.
-            if key or role not in ROLES_ON_MASTERS:
+            if key or role not in ROLES_ON_MASTERS or not cluster.origins.has_role_lists:
                 document = document.with_last_item(key or LISTS[role], item)
 
         # The host's remaining settings go into `host_settings`.
@@ -413,7 +421,7 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
     `before` is the cluster before the edit. `leaving` is the name of the host that the edit removes, or "".
     """
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
-    if not (after and before.origins.has_role_lists):
+    if not after:
         return document
 
     renamed = (host for host in before.hosts if host.name != leaving and not after.has_host(host.name))

@@ -10,7 +10,7 @@ host.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from typing import Any, NamedTuple
@@ -26,7 +26,7 @@ from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.support.addresses import is_loopback
 
 
-class _Mention(NamedTuple):
+class Mention(NamedTuple):
     """One entry of a list, with its line and column in the file (`mark`), and the role that the list stands for."""
 
     mark: Mark
@@ -44,12 +44,15 @@ class _ListedHost:
 
 
 def convert_lists_to_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[str, Any]]:
-    """Remove the lists from an inventory's values, and return the values that `hosts` would have, by host name.
+    """Remove the lists from an inventory's values, and return the values that `hosts` would have, by host name."""
+    # If the inventory has no list for ZooKeeper or for Marathon, the masters get that role.
+    implied = [role for role in ROLES_ON_MASTERS if not reader.has_value((LISTS[role],))]
+    return add_mentioned_hosts({}, pop_mentions(values, reader), reader, roles_on_masters=implied)
 
-    The position of each host's first entry is recorded in `reader`, so that later problems with the host point to that
-    line.
-    """
-    mentions = [_Mention(mark, role, entry) for role, key in LISTS.items() for entry, mark in values.pop(key, ())]
+
+def pop_mentions(values: dict[str, Any], reader: SettingsReader) -> list[Mention]:
+    """Remove the lists from an inventory's values, and return their entries in the order of the file."""
+    mentions = [Mention(mark, role, entry) for role, key in LISTS.items() for entry, mark in values.pop(key, ())]
     mentions.sort(key=lambda mention: mention.mark)
 
     for mention in mentions:
@@ -59,8 +62,22 @@ def convert_lists_to_hosts(values: dict[str, Any], reader: SettingsReader) -> di
     # If a list has errors, mark all hosts as unusable, so that later checks report no follow-up errors.
     if any(reader.is_invalid((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
+    return mentions
 
-    hosts: dict[str, dict[str, Any]] = {}
+
+def add_mentioned_hosts(
+    declared: Mapping[str, dict[str, Any]],
+    mentions: Sequence[Mention],
+    reader: SettingsReader,
+    *,
+    roles_on_masters: Collection[Role],
+) -> dict[str, dict[str, Any]]:
+    """Return the values of the `declared` hosts, followed by those of the mentioned hosts, by host name.
+
+    The position of each host's first entry is recorded in `reader`, so that later problems with the host point to that
+    line.
+    """
+    hosts = dict(declared)
     gateways = _find_gateways(mentions)
     for listed in sorted(_merge_mentions(mentions, gateways, reader), key=_make_sort_key):
         entry = listed.entry
@@ -69,11 +86,13 @@ def convert_lists_to_hosts(values: dict[str, Any], reader: SettingsReader) -> di
             forwarded_name(entry.address, entry.port) if is_forwarded else derive_host_name(entry.address)
         )
         if name in hosts:
-            message = f"`{name}` is the name of two hosts, {hosts[name]['address']} and {entry.address}"
+            message = f"`{name}` is the name of two hosts, {hosts[name].get('address', name)} and {entry.address}"
             reader.error(listed.mark, message, expected="a different name for each host")
             reader.invalidate(("hosts", ANY))
             continue
 
+        if Role.MASTER in listed.roles:
+            listed.roles.update(roles_on_masters)
         ssh = _make_ssh_settings(entry)
         hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
         reader.record_position(("hosts", name), listed.mark)
@@ -94,7 +113,7 @@ def derive_host_name(address: str) -> str:
     return f"{name}0" if name.endswith("-") else name
 
 
-def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
+def _find_gateways(mentions: Sequence[Mention]) -> set[str]:
     """Return the addresses of *gateways*. A gateway forwards each of several SSH ports to a different host.
 
     An address is a gateway if it is listed with several ports.
@@ -118,7 +137,7 @@ def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
     return loopback_gateways | with_several_ports
 
 
-def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
+def _apply_zookeeper_parts(mention: Mention, values: dict[str, Any], reader: SettingsReader) -> None:
     """Handle the extra parts of an entry that was copied from ZooKeeper's own configuration.
 
     A line from zoo.cfg has a peer port and an election port. These two ports are stored in `values`, and then apply to
@@ -144,7 +163,7 @@ def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Se
             reader.error(mention.mark, message, expected="the same ports on all servers")
 
 
-def _without_service_port(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> _Mention:
+def _without_service_port(mention: Mention, values: dict[str, Any], reader: SettingsReader) -> Mention:
     """Remove the port from an entry if it is the port of the listed service, and so cannot be the SSH port.
 
     For example, people often write a master as HOST:5050. Any other port is kept as the SSH port. If that port is the
@@ -174,7 +193,7 @@ def _get_service_ports(values: dict[str, Any]) -> dict[Role, int]:
     }
 
 
-def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsReader) -> None:
+def _refuse_other_client_ports(mentions: Sequence[Mention], reader: SettingsReader) -> None:
     """If `zookeepers` was given as a zk:// address, report each port in it that is not ZooKeeper's client port.
 
     `_without_service_port` has already removed the client port. Any port that is left would be mistaken for the SSH
@@ -190,7 +209,7 @@ def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsRea
 
 
 def _merge_mentions(
-    mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader
+    mentions: Sequence[Mention], gateways: Collection[str], reader: SettingsReader
 ) -> list[_ListedHost]:
     """Merge the entries into hosts.
 
@@ -212,12 +231,6 @@ def _merge_mentions(
             listed.entry = host_entry.merge_entries(listed.entry, entry)
         except Wrong as wrong:
             reader.error(mark, wrong.message, expected=wrong.expected)
-
-    # If the inventory has no list for ZooKeeper or for Marathon, the masters get that role.
-    implied = [role for role in ROLES_ON_MASTERS if not reader.has_value((LISTS[role],))]
-    for listed in hosts.values():
-        if Role.MASTER in listed.roles:
-            listed.roles.update(implied)
     return list(hosts.values())
 
 

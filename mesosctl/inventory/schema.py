@@ -21,12 +21,12 @@ def json_schema() -> dict[str, Any]:
         section["type"] = [*section["type"], "array", "string"]
         section["items"] = schema["properties"][LISTS[role]]["items"]
 
-    # An inventory has either `hosts` or lists of hosts by role.
+    # An inventory has `hosts`, lists of hosts by role, or both.
     has_role_lists = {"anyOf": [{"required": [word]} for key in KEYS for word in (key.name, *key.synonyms)]}
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "mesosctl inventory",
         **schema,
         "type": "object",
-        "oneOf": [{"required": ["hosts"]}, has_role_lists],
+        "anyOf": [{"required": ["hosts"]}, has_role_lists],
     }

@@ -98,7 +98,7 @@ def suggest_entry(variables: Mapping[str, str]) -> str:
 
 
 def _create_list_key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
-    doc += f" This list cannot be combined with `hosts`; there, add `{role.value}` to a host's `roles` instead."
+    doc += f" Beside `hosts`, this list only adds the role `{role.value}`."
     return Key(LISTS[role], HostList(), doc, default=(), example=example, synonyms=synonyms)
 
 
@@ -123,11 +123,8 @@ def uses_role_lists(reader: SettingsReader) -> bool:
 
 
 def normalize_list_keys(root: nodes.Node) -> nodes.Node:
-    """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise for the other `ALSO_SECTIONS`.
-
-    A document that has the mapping `hosts` uses no lists, and stays unchanged.
-    """
-    if not isinstance(root, nodes.Mapping) or "hosts" in root.entries:
+    """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise for all `ALSO_SECTIONS`."""
+    if not isinstance(root, nodes.Mapping):
         return root
 
     new_keys: dict[str, str] = {}
@@ -161,8 +158,12 @@ def find_list_key(root: nodes.Node | None, role: Role) -> str | None:
 
 
 def _lists_hosts(node: nodes.Node) -> bool:
+    return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and is_host_list(node.text))
+
+
+def is_host_list(value: object) -> bool:
     """Whether a value is a list, or a text that looks like an address or like several hosts.
 
     A single plain word does not count as a host, because it is more likely a setting such as `true` or `off`.
     """
-    return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))
+    return isinstance(value, list | tuple) or (isinstance(value, str) and any(c in value for c in ".,:@"))

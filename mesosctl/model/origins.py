@@ -73,6 +73,8 @@ class Origins:
 
     Such an inventory has no ZooKeeper ids. The ids are stored on the hosts instead.
     """
+    hosts_from_lists: frozenset[str] = frozenset()
+    """In an inventory with the key `hosts`, the names of the further hosts that only a list of a role declares."""
     is_unnamed: bool = False
     """Whether the inventory gives the cluster no name yet.
 
@@ -94,6 +96,10 @@ class Origins:
     """If the cluster has no edition at all, the keys that edition 1 would set. `mesosctl check` recommends them."""
     left_out: tuple[LeftOut, ...] = ()
     learned: Learned = Learned()
+
+    def is_declared_by_list(self, host_name: str) -> bool:
+        """Whether a host is declared by its entries in the lists of roles, rather than under the key `hosts`."""
+        return self.has_role_lists or host_name in self.hosts_from_lists
 
 
 def describe_left_out(left_out: Iterable[LeftOut]) -> list[str]:

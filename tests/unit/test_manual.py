@@ -11,6 +11,7 @@ import click
 import pytest
 import yaml
 
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from tests.advice import commands_in, parse
 from tests.unit.markdown import CODE_BLOCK
@@ -91,6 +92,33 @@ def test_every_inventory_is_valid(tmp_path: Path) -> None:
     assert len(examples) > 25
     wrong = [f"{page.relative_to(ROOT)}: {error}" for page, text in examples for error in errors_in(text, tmp_path)]
     assert not wrong, "\n".join(wrong)
+
+
+def test_every_part_of_an_inventory_fits_the_file_that_init_writes(tmp_path: Path) -> None:
+    hosts = parse_given_hosts(["m1=10.0.0.11", "m2=10.0.0.12", "m3=10.0.0.13", "a1=10.0.0.21", "a2=10.0.0.22"])
+    written = yaml.safe_load(generate_inventory("demo", hosts, secure=True))
+    examples = [(page, yaml.safe_load(example)) for page in PAGES for example in inventories(page.read_text())]
+    # An example with its own masters or edition is a whole inventory.
+    parts = [(page, part) for page, part in examples if not {"masters", "defaults"} & part.keys()]
+    assert {"agents", "ingresses", "monitors"} <= {key for _, part in parts for key in part}
+
+    wrong = []
+    for page, part in parts:
+        # The settings of monitoring build on the example that turns it on.
+        base = written | {"monitors": ["m1"]} if "monitoring" in part else written
+        errors = errors_in(yaml.safe_dump(merge_sections(base, part), allow_unicode=True), tmp_path)
+        # A reader who pastes several keys must not get a duplicate that changes nothing.
+        if len(part) > 1:
+            errors += [f"`{key}` is repeated" for key in part if part[key] == written.get(key)]
+        wrong += [f"{page.relative_to(ROOT)}: {error}" for error in errors]
+    assert not wrong, "\n".join(wrong)
+
+
+def merge_sections(present: object, added: object) -> object:
+    """Add an example to an inventory as the manual says: sections with the same key become one."""
+    if isinstance(present, dict) and isinstance(added, dict):
+        return present | {key: merge_sections(present.get(key), value) for key, value in added.items()}
+    return added
 
 
 def is_open(example: str) -> bool:

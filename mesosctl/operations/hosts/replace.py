@@ -200,11 +200,11 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
     replacement. An interrupted run or the operator may have done that. `was_swapped` means that the inventory file no
     longer lists the `old` host.
     """
-    # An inventory has one of two forms. It lists the hosts' addresses by role (`has_role_lists`), or it gives each host
-    # a name and settings.
-    [target] = parse_given_hosts([text], are_named_after_address=cluster.origins.has_role_lists)
+    # The new host is declared like the old one: by its address in the lists, or with a name and settings in `hosts`.
+    is_for_lists = cluster.origins.is_declared_by_list(old)
+    [target] = parse_given_hosts([text], are_named_after_address=is_for_lists)
     has_custom_login = (target.user, target.port) != (Ssh().user, Ssh().port)
-    if has_custom_login and not cluster.origins.has_role_lists:
+    if has_custom_login and not is_for_lists:
         raise UsageError(
             "the new host uses the SSH login of the old one",
             fix=f"specify only NAME=ADDRESS; or add the host to the inventory, bootstrap, and then remove {old}",

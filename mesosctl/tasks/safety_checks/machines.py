@@ -11,8 +11,7 @@ The cluster's ZooKeeper and master hosts keep a *record*. It lists the hosts tha
 gives for the host. The entry is `host.entry` for a host, and `member.address` for a member. `facts` is what each host
 has reported, by host name.
 
-An inventory has either a list of hosts for each role (`origins.has_role_lists`), or one mapping `hosts`. The advice
-in the refusals differs between the two forms.
+A host is declared in the lists of roles or in the mapping `hosts`, and the advice in the refusals differs accordingly.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ def find_duplicate_machines(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
         if first is host:
             continue
         fix = f"delete {host.name}, and give its roles to {first.name}"
-        if cluster.origins.has_role_lists:
+        if cluster.origins.is_declared_by_list(host.name):
             fix = f"in the lists, write {first.name} instead of {host.name}"
         yield Problem(HOST_TWICE, (host.name,), f"is the same machine as {first.name}", fix)
 
@@ -80,7 +79,7 @@ def check_changed_entries(
 
 def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
     """Return the inventory line that lists `host` under `name`, with its present address and SSH settings."""
-    if not cluster.origins.has_role_lists:
+    if not cluster.origins.is_declared_by_list(host.name):
         return f"{name}: {{address: {host.entry}, …}}"
 
     # Leave out the user and the port if they are the defaults.
@@ -136,7 +135,7 @@ def _make_rename_refusal(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
     `lines` has, for each host, the inventory line that would keep its old name. The advice is to use those lines now.
     The operator can still rename the host in a later run, once the new entry is recorded.
     """
-    where = "in the lists" if cluster.origins.has_role_lists else "below `hosts`"
+    where = "in the lists" if all(map(cluster.origins.is_declared_by_list, lines)) else "below `hosts`"
     return Problem(
         HOST_RENAMED,
         tuple(lines),

@@ -155,13 +155,13 @@ def test_the_example_is_short_secured_and_valid(has_comments: bool) -> None:
     jsonschema.validate(yaml.safe_load(text), json_schema())
 
 
-def test_the_schema_takes_either_form_but_not_both() -> None:
+def test_the_schema_takes_either_form_or_both() -> None:
     jsonschema.Draft202012Validator.check_schema(json_schema())
     validator = jsonschema.Draft202012Validator(json_schema())
     document = yaml.safe_load(every_key())
     validator.validate(document)
     assert validator.is_valid({"slaves": ["a"], "masters": "m"})
-    assert not validator.is_valid({**document, "masters": ["m"]})
+    assert validator.is_valid({**document, "masters": ["m"]})
     assert not validator.is_valid({"name": "demo"})
 
 

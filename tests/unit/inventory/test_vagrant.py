@@ -67,6 +67,7 @@ def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_pa
         "masters: [192.0.2.1]\nzookeepers: [192.0.2.1]\nslaves: [192.0.2.2, 192.0.2.3]\nmarathon: {port: 8081}\n",
         "masters: 192.0.2.1\nagents: b=ops@192.0.2.2, 192.0.2.3:22\ningress: [b, 192.0.2.4]\nmonitors: m=192.0.2.1\n",
         "masters: 192.0.2.1-3\nagents: ops@192.0.2.9-192.0.2.11:22, 192.0.2.[20:21]\n",
+        "hosts: {a: {address: 192.0.2.1, roles: [master]}}\nagents: [a, b=192.0.2.2]\nmonitors: 192.0.2.1-3\n",
         (ROOT / "inventory.vagrant.yaml").read_text().partition("ssh:")[0],
     ],
 )

@@ -1,4 +1,0 @@
-name: demo
-hosts:
-  m: {roles: [master]}
-agents: [a]
