@@ -106,6 +106,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     _check_alerts(cluster, reader)
     _check_zookeeper_ensemble(cluster, reader)
+    _check_single_zookeeper(cluster, reader)
     _check_zookeeper_client_address(cluster, reader)
     _check_master_quorum(cluster, reader)
     _check_zookeeper_credentials(cluster, reader)
@@ -296,6 +297,20 @@ def _check_zookeeper_ensemble(cluster: DeclaredCluster, reader: SettingsReader) 
             severity=Severity.WARNING,
             expected="an odd number of hosts with the role zookeeper"
             + (", unless this is a step between one and three" if count == 2 else ""),
+        )
+
+
+def _check_single_zookeeper(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Warn if there are enough masters to survive the loss of a host, but only one ZooKeeper server."""
+    masters, servers = cluster.with_role(Role.MASTER), cluster.with_role(Role.ZOOKEEPER)
+    if len(masters) >= 3 and len(servers) == 1:
+        name = servers[0].name
+        reader.report_at_path(
+            ("zookeepers",) if reader.has_value(("zookeepers",)) else ("hosts", name, "roles"),
+            f"{len(masters)} masters depend on a single ZooKeeper: if {name} fails, none of them can lead",
+            involved=_list_role_keys(cluster.hosts),
+            severity=Severity.WARNING,
+            expected="three hosts with the role zookeeper",
         )
 
 

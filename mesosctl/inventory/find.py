@@ -21,11 +21,21 @@ def find_inventory(named: str | None = None) -> Path:
         return Path(chosen)
     if Path(DEFAULT_FILE_NAME).exists():
         return Path(DEFAULT_FILE_NAME)
+    refuse_misnamed_inventory()
     raise UsageError(
         f"no inventory given, and there is no {DEFAULT_FILE_NAME} here",
         fix=f"pass one (-i FILE or {INVENTORY_VARIABLE}), take it from a backup with `mesosctl state import FILE`, "
         "or create one with: mesosctl init HOST…",
     )
+
+
+def refuse_misnamed_inventory() -> None:
+    """Raise UsageError if there is an ./inventory.yml. It is not read unasked, because it may well be Ansible's."""
+    if Path("inventory.yml").is_file():
+        raise UsageError(
+            f"there is an inventory.yml here, but mesosctl looks for {DEFAULT_FILE_NAME}",
+            fix="rename the file, or pass -i inventory.yml",
+        )
 
 
 def find_marathon(named: str | None = None) -> str | None:

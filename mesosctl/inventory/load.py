@@ -14,8 +14,9 @@ from pathlib import Path
 from mesosctl.errors import Severity
 from mesosctl.inventory.assemble import assemble_cluster
 from mesosctl.inventory.checks import check_cluster
+from mesosctl.inventory.open_access import warn_of_missing_passwords
 from mesosctl.inventory.source import Source
-from mesosctl.inventory.spec import INVENTORY, find_key_path
+from mesosctl.inventory.spec import INVENTORY, find_key_path, find_ssh_key
 from mesosctl.inventory.spec_lists import normalize_list_keys
 from mesosctl.inventory.unmanaged_files import check_unmanaged_files
 from mesosctl.model import EMPTY_MAPPING, DeclaredCluster, learned
@@ -79,10 +80,12 @@ def read(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
+    warns_if_open: bool = False,
 ) -> Loaded:
     """Read an inventory like `load_inventory`, but return its errors and warnings instead of raising.
 
-    With `require_logins`, the secrets for SSH and sudo must have values too.
+    With `require_logins`, the secrets for SSH and sudo must have values too. With `warns_if_open`, a cluster that
+    merely happens to have no passwords gets a warning.
     """
     try:
         with path.open("rb") as file:
@@ -100,6 +103,7 @@ def read(
         require_logins=require_logins,
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
+        warns_if_open=warns_if_open,
     )
 
 
@@ -111,6 +115,7 @@ def read_bytes(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
+    warns_if_open: bool = False,
     hosts_without_role: Mapping[str, str] = EMPTY_MAPPING,
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
@@ -126,9 +131,12 @@ def read_bytes(
         copies_secrets=copies_secrets,
         # For a key in the wrong section, this function finds the right section to suggest.
         elsewhere=find_key_path,
+        find_nested_key=find_ssh_key,
     )
     source = Source(path, data, reader)
     cluster = _parse_cluster(source.text, path, reader, hosts_without_role) if source.text is not None else None
+    if cluster and warns_if_open:
+        warn_of_missing_passwords(cluster, reader)
 
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text a second time without
     # them.

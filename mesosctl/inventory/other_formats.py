@@ -20,8 +20,13 @@ _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
     "slave": "agents",
     "worker": "agents",
     "zk": "zookeepers",
+    "primar": "masters",
+    "leader": "masters",
+    "control": "masters",
+    "secondar": "agents",
+    "follower": "agents",
 }
-"""Maps a word in the name of an Ansible group, such as `slave`, to the key of mesosctl's list, such as `agents`."""
+"""Maps a part of an Ansible group's name, such as `slave`, to the key of mesosctl's list, such as `agents`."""
 
 
 def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
@@ -49,17 +54,24 @@ def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
 def _suggest_lists(lines: list[str]) -> str:
     """Return advice that rewrites the INI groups as mesosctl's lists.
 
-    Only the groups that are named after a role are used. If there are no such groups, the advice shows an example.
+    A group's role is guessed from its name, and the advice lists the groups for which that fails. If it fails for all
+    of them, the advice shows an example.
     """
     lists: dict[str, list[str]] = {}
+    other_groups = []
     key = None
     for line in lines:
         if section := _SECTION.fullmatch(line):
             group = "" if ":" in section[1] else section[1].lower()  # [NAME:vars] and [NAME:children] list no hosts
             key = next((key for word, key in _LIST_KEYS_BY_WORD.items() if word in group), None)
+            if group and not key:
+                other_groups.append(line)
         elif key:
             # A host's line is its name, followed by `variable=value` pairs.
             variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}
             lists.setdefault(key, []).append(suggest_entry(variables))
     lists = lists or {"masters": ["10.0.0.11"], "agents": ["10.0.0.21"]}
-    return "one line for each list: " + ", ".join(f"`{key}: {format_flow(hosts)}`" for key, hosts in lists.items())
+    advice = "one line for each list: " + ", ".join(f"`{key}: {format_flow(hosts)}`" for key, hosts in lists.items())
+    if other_groups:
+        advice += f"; add the hosts of {', '.join(other_groups)} to the lists of their roles"
+    return advice

@@ -9,6 +9,7 @@ a new key there. This module only declares the top-level keys that have no field
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from mesosctl.inventory import host_settings, spec_lists
@@ -81,6 +82,25 @@ def _list_top_level_keys() -> Iterator[Key]:
 
 INVENTORY = Section(DeclaredCluster, keys=_list_top_level_keys())
 """The description of the whole inventory. It parses the YAML into values, from which the cluster is then assembled."""
+
+
+_SSH_KEYS_BY_FOREIGN_WORD = {
+    **dict.fromkeys(("username", "login"), "user"),
+    **dict.fromkeys(("key_file", "key_path", "private_key", "private_key_file", "identity_file"), "key"),
+    **dict.fromkeys(("bastion", "jump_host", "proxy_jump"), "jump"),
+    **dict.fromkeys(("become_pass", "become_password", "sudo_pass"), "sudo_password"),
+    "become": "sudo",
+    "pass": "password",
+}
+"""What other tools call the keys of `ssh`."""
+
+
+def find_ssh_key(word: str) -> str:
+    """Return the path of the SSH setting that a word means, such as `ssh.user` for `user` or `ansible_user`, or ""."""
+    bare = re.sub(r"^(ansible_|remote_)?(ssh_)?", "", word.lower().replace("-", "_"))
+    key = _SSH_KEYS_BY_FOREIGN_WORD.get(bare, bare)
+    # An address is more likely that of a host.
+    return f"ssh.{key}" if key in SSH.keys and key != "address" else ""
 
 
 def find_key_path(word: str) -> str:

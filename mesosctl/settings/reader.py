@@ -61,12 +61,18 @@ class SettingsReader:
         uses_proxy: bool = True,
         copies_secrets: bool = True,
         elsewhere: Callable[[str], str] = lambda _: "",
+        find_nested_key: Callable[[str], str] = lambda _: "",
     ) -> None:
         self.folder = folder
         self.elsewhere = elsewhere
         """A function that finds where a key belongs, to help an operator who has put the key in the wrong section.
 
         It returns the full path, such as `mesos.quorum` for `quorum`, or "" if there is no key of that name.
+        """
+        self.find_nested_key = find_nested_key
+        """A function that returns the `SECTION.KEY` which a word usually means, such as `ssh.user` for `user`, or "".
+
+        Where that section is allowed, this advice wins over a key that is merely spelled alike.
         """
 
         self.require_secrets = require_secrets

@@ -115,6 +115,12 @@ class Section(Kind):
             )
             return ""
 
+        outer, _, inner = reader.find_nested_key(word).partition(".")
+        if outer in self.keys:
+            message = f"unknown key `{word}`{where}; write `{inner}` indented below `{outer}:`"
+            reader.error(word_node, message, suggestion=f"{outer}.{inner}")
+            return ""
+
         closest_word = find_closest_match(word, self._keys_by_name_or_synonym)
         # If no key of this section is close, `reader.elsewhere` suggests a key of that name in another section.
         reader.error(

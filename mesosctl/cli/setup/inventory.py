@@ -212,7 +212,7 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     from mesosctl.inventory.load import read
 
     # `loaded` has the errors and warnings, and the parsed cluster if there are no errors.
-    loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets)
+    loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets, warns_if_open=True)
     settings = _list_effective_settings(loaded) if effective else None
     render(
         loaded,

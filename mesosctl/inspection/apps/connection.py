@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
-from mesosctl.inventory.find import find_inventory, find_marathon
+from mesosctl.inventory.find import find_inventory, find_marathon, refuse_misnamed_inventory
 from mesosctl.support.frozen import frozen
 
 if TYPE_CHECKING:
@@ -121,6 +121,7 @@ class ClusterConnection(ClusterApis):
         except UsageError:
             if self._via_ssh:
                 raise
+            refuse_misnamed_inventory()
             raise UsageError(
                 "Marathon's address is missing, and there is no inventory",
                 fix="pass --marathon http://HOST:8080 or -i FILE, or set MESOSCTL_MARATHON. "

@@ -157,8 +157,26 @@ def test_validate_prints_all_problems() -> None:
 def test_validate_with_warnings_only() -> None:
     Path("i.yaml").write_text(GOOD + "ssh: {password: hunter2}\n")
     done = mesosctl("validate", "i.yaml")
-    assert (done.returncode, done.stdout) == (0, "i.yaml: valid, cluster demo with 1 host; 1 warning\n")
+    assert (done.returncode, done.stdout) == (0, "i.yaml: valid, cluster demo with 1 host; 2 warnings\n")
     assert "warning: the inventory contains a secret" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("line", "count"), [("", 1), ("agents: [n2]", 1), ("secure: false", 0), ("secure: true", 0), ("defaults: 2", 0)]
+)
+def test_validate_warns_of_a_cluster_that_is_open_without_saying_so(line: str, count: int) -> None:
+    Path("inventory.yaml").write_text(GOOD + line)
+    result = json.loads(CliRunner().invoke(commands.validate, ["-o", "json"]).stdout)
+    assert result["valid"]
+    assert sum("has no passwords" in problem["message"] for problem in result["problems"]) == count
+
+
+@pytest.mark.parametrize("command", ["validate", "app list"])
+def test_an_inventory_with_the_other_suffix_is_noticed(command: str) -> None:
+    Path("inventory.yml").write_text(GOOD)
+    done = mesosctl(*command.split())
+    assert done.returncode == ExitCode.USAGE
+    assert "-i inventory.yml" in done.stderr
 
 
 def test_validate_as_json() -> None:
@@ -169,7 +187,7 @@ def test_validate_as_json() -> None:
     assert (result["valid"], result["cluster"], result["hosts"]) == (False, None, [])
     (problem,) = result["problems"]
     assert (problem["severity"], problem["line"], problem["column"]) == ("error", 4, 1)
-    Path("i.yaml").write_text(GOOD)
+    Path("i.yaml").write_text(GOOD + "secure: false")
     result = json.loads(mesosctl("validate", "i.yaml", "--output", "json").stdout)
     valid = {"inventory": "i.yaml", "valid": True, "cluster": "demo", "hosts": ["n1"], "problems": [], "notes": []}
     assert result == valid
