@@ -30,6 +30,18 @@ class Topic(StrEnum):
 
 
 @frozen()
+class Brief:
+    """The short form of a purpose. A long plan has one line for each phrase: `configure ZooKeeper, Mesos`."""
+
+    phrase: str
+    subject: str
+
+
+UNMENTIONED = Brief("", "")
+"""The short form of mere bookkeeping, which a long plan leaves out."""
+
+
+@frozen()
 class Purpose:
     """The effect of one or more resources. Both phrases begin with a verb, and a plan appends `on 3 hosts` to them.
 
@@ -45,3 +57,7 @@ class Purpose:
     """A word that completes both phrases. Lines that differ only in it are joined: `configure the proxy for a, b`."""
     lists_commands: bool = False
     """Whether the phrases are too general to describe a `Command`. A plan then prints the command's name below them."""
+    brief: Brief | None = None
+    """The short form of `action`. Whatever grants access, weakens security, restarts or deletes must have none."""
+    covers_own_files: bool = False
+    """Whether the phrases say all about a change to a file that mesosctl has written, so that a plan may omit it."""

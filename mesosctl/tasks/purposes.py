@@ -9,15 +9,21 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic
 
 
-def _describe_configuration(program: str) -> Purpose:
-    return Purpose(Topic.CLUSTER, f"configure {program}", f"remove the configuration of {program}", lists_commands=True)
+def _describe_configuration(program: str, short_name: str = "") -> Purpose:
+    return Purpose(
+        Topic.CLUSTER,
+        f"configure {program}",
+        f"remove the configuration of {program}",
+        lists_commands=True,
+        brief=Brief("configure", short_name or program),
+    )
 
 
 def _describe_installation(software: str) -> Purpose:
-    return Purpose(Topic.SOFTWARE, f"install {software}", f"remove {software}")
+    return Purpose(Topic.SOFTWARE, f"install {software}", f"remove {software}", brief=Brief("install", software))
 
 
 _ZOOKEEPER = _describe_configuration("ZooKeeper")
@@ -32,22 +38,31 @@ MARATHON_FILE = replace(_MARATHON, lists_commands=False)
 
 PURPOSE_BY_COMPONENT = {
     "ssh_keys": Purpose(
-        Topic.ACCESS, "prepare ~/.ssh and the SSH client", "remove the cluster's SSH settings", lists_commands=True
+        Topic.ACCESS,
+        "prepare ~/.ssh and the SSH client",
+        "remove the cluster's SSH settings",
+        lists_commands=True,
+        brief=UNMENTIONED,
     ),
     "lost_hosts": Purpose(Topic.SYSTEM, "block all traffic to the lost hosts", "stop blocking the lost hosts"),
     "hosts_file": Purpose(
-        Topic.SYSTEM, "list the cluster's hosts in /etc/hosts", "remove the cluster's hosts from /etc/hosts"
+        Topic.SYSTEM,
+        "list the cluster's hosts in /etc/hosts",
+        "remove the cluster's hosts from /etc/hosts",
+        brief=Brief("set up", "/etc/hosts"),
     ),
     "firewall": _FIREWALL,
     "limits": Purpose(
         Topic.SYSTEM,
         "set every user's limits of open files and processes",
         "restore the limits of open files and processes",
+        brief=Brief("set up", "every user's ulimits"),
     ),
     "needrestart": Purpose(
         Topic.SYSTEM,
         "keep needrestart from restarting the cluster's services",
         "remove the cluster's exemptions from needrestart",
+        brief=Brief("set up", "exemptions from needrestart"),
     ),
     "selinux": Purpose(Topic.SYSTEM, "change SELinux", "restore the settings of SELinux", lists_commands=True),
     "proxy": Purpose(Topic.SYSTEM, "configure the proxy", "remove the proxy settings", lists_commands=True),
@@ -55,6 +70,7 @@ PURPOSE_BY_COMPONENT = {
         Topic.SERVICES,
         "keep the distribution's haproxy or unbound service from starting",
         "allow the distribution's haproxy or unbound service to start",
+        brief=UNMENTIONED,
     ),
     "tools": _describe_installation("missing tools"),
     "docker_repository": Purpose(
@@ -65,14 +81,16 @@ PURPOSE_BY_COMPONENT = {
     "socat": _describe_installation("socat"),
     "zookeeper_package": _describe_installation("ZooKeeper"),
     "mesos_package": _describe_installation("Mesos and Marathon"),
-    "identity": Purpose(Topic.CLUSTER, "record which cluster the host belongs to", "delete the host's membership"),
+    "identity": Purpose(
+        Topic.CLUSTER, "record which cluster the host belongs to", "delete the host's membership", brief=UNMENTIONED
+    ),
     "zookeeper": _ZOOKEEPER,
     "mesos": _MESOS,
     "mesos_service": _MESOS,
     "marathon": _MARATHON,
     "zookeeper_service": _ZOOKEEPER,
     "mesos_master_service": _MESOS,
-    "names_service": _describe_configuration("service discovery (DNS names and VIPs)"),
+    "names_service": _describe_configuration("service discovery (DNS names and VIPs)", "service discovery"),
     "mesos_agent_service": _MESOS,
     "mesos_releases": _describe_installation("Mesos and Marathon"),
     "marathon_service": _MARATHON,

@@ -32,7 +32,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.purposes import with_purpose
@@ -49,7 +49,16 @@ DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-shutdown.conf"
 SHUTDOWN_SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 
 _TURN_OFF = "turn off Docker's live-restore"
-_PURPOSE = Purpose(Topic.SYSTEM, "keep containers running while Docker restarts (live-restore)", _TURN_OFF)
+_PURPOSE = Purpose(
+    Topic.SYSTEM,
+    "keep containers running while Docker restarts (live-restore)",
+    _TURN_OFF,
+    brief=Brief("set up", "Docker's live-restore"),
+)
+# The shutdown files are written even if the host then finds that live-restore must stay off, so they do not promise it.
+_SHUTDOWN_PURPOSE = Purpose(
+    Topic.SYSTEM, "let Docker stop its containers at shutdown", "remove Docker's shutdown script", brief=UNMENTIONED
+)
 _REMOVAL_PURPOSE = Purpose(Topic.SYSTEM, _TURN_OFF, _TURN_OFF)
 
 
@@ -79,7 +88,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     engine = facts.docker_engine
     if daemon_json.is_unmanaged(cluster):
-        return with_purpose(_PURPOSE, _build_resources_for_unmanaged_file(cluster, host, facts))
+        return with_purpose(_SHUTDOWN_PURPOSE, _build_resources_for_unmanaged_file(cluster, host, facts))
     if not _is_wanted(cluster, host, facts):
         return with_purpose(_REMOVAL_PURPOSE, _build_removal_resources(facts))
     # `engine.settings` is the text of daemon.json, and `engine.config` is its path.
@@ -96,8 +105,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         apply=f"{preamble}turn_on_for_good",
         revert=f"{preamble}remove_own_setting",
         revert_if=f"[ -e {MARKER_FILE} ]",
+        purpose=_PURPOSE,
     )
-    return with_purpose(_PURPOSE, [*_build_shutdown_resources(facts), setting])
+    return [*with_purpose(_SHUTDOWN_PURPOSE, _build_shutdown_resources(facts)), setting]
 
 
 def strip_own_setting(engine: DockerFacts, text: str) -> str:

@@ -20,7 +20,7 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.model.purpose import UNMENTIONED, Purpose, Topic
 from mesosctl.model.record import Author, Record, format_record
 from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.model.vault import IssuedCertificate, Vault, fingerprint
@@ -36,7 +36,10 @@ RECORD, PASSWORDS = f"{STATE_DIR}/record.json", f"{STATE_DIR}/passwords.json"
 RESOURCE_NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for other control machines"}
 _PURPOSES = {
     RECORD: Purpose(
-        Topic.CLUSTER, "record the cluster's members and certificates", "delete the record of the cluster's members"
+        Topic.CLUSTER,
+        "record the cluster's members and certificates",
+        "delete the record of the cluster's members",
+        brief=UNMENTIONED,
     ),
     PASSWORDS: Purpose(
         Topic.ACCESS,

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 import click
 import pytest
 
-from mesosctl.cli.output.plan_overview import MAX_LISTED_ADDITIONS, format_effects, format_overview
+from mesosctl.cli.output.plan_overview import MAX_FULL_LINES, MAX_MINOR_DETAILS, format_effects, format_overview
 from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
-from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic
 from mesosctl.model.report import HostReport, Report, StageResult
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Block, Command, File, FileReverted, Link, Packages, Service
@@ -41,7 +42,7 @@ def make_file(path):
 def test_a_large_plan_has_effects_and_only_the_details_that_can_do_harm():
     shared = [
         (Service(name="zookeeper"), "enable"),
-        *((make_file(f"/etc/{number}"), "create") for number in range(MAX_LISTED_ADDITIONS)),
+        *((make_file(f"/etc/{number}"), "create") for number in range(MAX_MINOR_DETAILS)),
         (Block(path="/root/.ssh/authorized_keys", name="nodes", content="key", purpose=KEY), "add"),
         (Packages(names=("java", "curl"), manager="apt"), "install java curl"),
     ]
@@ -63,6 +64,47 @@ def test_a_large_plan_has_effects_and_only_the_details_that_can_do_harm():
         "Services",
         "  enable at boot: zookeeper on 2 hosts",
     ]
+
+
+def test_a_long_plan_merges_routine_lines_and_keeps_all_others():
+    def configure(name, brief=None):
+        purpose = Purpose(Topic.CLUSTER, f"configure {name}", f"remove {name}", brief=brief or Brief("configure", name))
+        return File(path=f"/{name}", content="", purpose=purpose)
+
+    older_proxy = Purpose(Topic.SYSTEM, "disable the older proxy in", subject="/etc/apt/apt.conf:3")
+    shared = [
+        *((configure(f"record{number}", UNMENTIONED), "create") for number in range(MAX_FULL_LINES)),
+        (configure("a"), "create"),
+        (Command(name="key", check="", apply="", purpose=KEY), ""),
+    ]
+    first = [
+        (configure("b"), "create"),
+        (configure("theirs", UNMENTIONED), "change"),
+        (FileReverted(path="/old", purpose=configure("old").purpose), "remove"),
+        (Command(name="override", check="", apply="", purpose=older_proxy), ""),
+        (Service(name="docker"), "restart"),
+    ]
+    assert show(plan_host("h1", shared + first), plan_host("h2", shared)) == [
+        "Cluster configuration",
+        "  configure a, b where needed",
+        "  configure theirs on h1",
+        "    change /theirs on h1",
+        "  remove old on h1",
+        "    remove /old on h1",
+        "System settings",
+        "  disable the older proxy in /etc/apt/apt.conf:3 on h1",
+        "Access",
+        "  let the key log in as root",
+        "Services",
+        "  restart docker on h1",
+    ]
+
+
+def test_a_purpose_that_covers_its_own_files_lists_only_those_of_others():
+    purpose = replace(CONFIGURE, covers_own_files=True)
+    own = [f"/{number}" for number in range(MAX_MINOR_DETAILS + 1)]
+    host = plan_host("h1", [(File(path=path, content="", purpose=purpose), "change") for path in (*own, "/theirs")])
+    assert show(host, formatter=partial(format_overview, own_paths={"h1": own}))[2:] == ["    change /theirs on h1"]
 
 
 def test_a_small_plan_lists_new_files_too():

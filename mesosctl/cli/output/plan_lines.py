@@ -1,0 +1,177 @@
+"""Groups a report's changes into lines in the user's words, one for each `Purpose`, and merges the routine ones."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+
+from mesosctl.cli.output.phrases import describe_change, format_on_hosts, get_added_kind
+from mesosctl.model.purpose import UNMENTIONED, Brief, Topic
+from mesosctl.model.report import Action, Report, Result, Status, Verb
+
+_BLOCK_RESOURCE = re.compile(r"block \S+ in (.+)")
+
+
+@dataclass(slots=True)
+class PlanLine:
+    """The hosts that a line of the overview applies to, and the changes that it stands for."""
+
+    phrase: str
+    subjects: list[str] = field(default_factory=list)
+    """The words that follow the phrase, such as the names of packages after `install`."""
+    hosts: set[str] = field(default_factory=set)
+    details: dict[str, set[str]] = field(default_factory=dict)
+    """The hosts of each detail, by the detail's text."""
+    notable_details: set[str] = field(default_factory=set)
+    """The texts of those details that may overwrite or remove something."""
+    briefs: list[Brief] = field(default_factory=list)
+    """The short form of each subject. A line without them is never shortened."""
+    varies_by_host: bool = False
+    """Whether some subjects apply to only some of the hosts."""
+    starts_service: bool = False
+    """Whether the line starts, restarts or enables a service."""
+
+    @property
+    def text(self) -> str:
+        return f"{self.phrase} {', '.join(self.subjects)}".rstrip()
+
+    @property
+    def is_routine(self) -> bool:
+        return len(self.briefs) == len(self.subjects) and not self.notable_details
+
+    def format_hosts(self, report: Report) -> str:
+        """Return where the line applies, such as `on h1-h3`."""
+        on_hosts = format_on_hosts([name for name in report.hosts if name in self.hosts], len(report.hosts))
+        return f"{on_hosts}, where needed" if self.varies_by_host else on_hosts
+
+
+def collect_sections(
+    report: Report, status: Status, titles: Mapping[str, str] = {}, own_paths: Mapping[str, Collection[str]] = {}
+) -> dict[str, list[PlanLine]]:
+    """Return the lines for the results with this status, by heading.
+
+    `titles` has the title of each stage, in the order of the lines. It is the heading of a change without a purpose.
+    `own_paths` has the files that mesosctl has written earlier, by host name.
+    """
+    positions = {stage: position for position, stage in enumerate(titles)}
+    host_stages = [(host.host, stage) for host in report.hosts.values() for stage in host.stages]
+    host_stages.sort(key=lambda item: positions.get(item[1].stage, len(positions)))
+
+    # The lines of each section, by phrase and subject.
+    sections: dict[str, dict[tuple[str, str], PlanLine]] = {topic: {} for topic in Topic}
+    for host, stage in host_stages:
+        for result in stage.results:
+            if result.status is not status:
+                continue
+            heading = result.purpose.topic if result.purpose else titles.get(stage.stage, stage.stage)
+            lines = sections.setdefault(heading, {})
+            phrase, subjects = _word_change(result)
+            for subject in subjects:
+                if (phrase, subject) not in lines:
+                    lines[phrase, subject] = _begin_line(result, phrase, subject)
+                lines[phrase, subject].hosts.add(host)
+                _add_detail(lines[phrase, subject], host, result, own_paths.get(host, ()))
+
+    return {heading: _join_lines(lines.values()) for heading, lines in sections.items() if lines}
+
+
+def _begin_line(result: Result, phrase: str, subject: str) -> PlanLine:
+    """Return a line for a change, as yet without hosts and details."""
+    if result.purpose and get_phrase(result):
+        brief = None if result.undoes_purpose else result.purpose.brief
+    else:
+        # Without a purpose's words, only new packages, new users and enabled services have a subject.
+        brief = Brief(phrase, subject) if subject else None
+
+    starts_service = bool(result.actions & {Action.START, Action.RESTART, Action.ENABLE})
+    return PlanLine(phrase, [subject], briefs=[brief] if brief else [], starts_service=starts_service)
+
+
+def _word_change(result: Result) -> tuple[str, list[str]]:
+    """Return the phrase of a change, and its subjects. A phrase that is complete has the single subject ""."""
+    if result.purpose and (phrase := get_phrase(result)):
+        return phrase, [result.purpose.subject]
+    if get_added_kind(result) == "package":
+        return "install", result.effects[0].target.split()
+    if get_added_kind(result) == "user":
+        return "create user", [result.resource.removeprefix("user ")]
+    if result.subject and result.message == Verb.ENABLE:
+        return "enable at boot:", [result.subject]
+    return describe_change(replace(result, status=Status.PENDING)), [""]
+
+
+def _add_detail(line: PlanLine, host: str, result: Result, own_paths: Collection[str]) -> None:
+    """Add a host's change to the details of its line, unless the line already says everything about the change."""
+    if not (result.purpose and get_phrase(result)):
+        return
+
+    # A command reports either nothing or a bare `revert`, so it has no detail to add except its name.
+    is_command = result.message in ("", Verb.REVERT)
+    if is_command and not result.purpose.lists_commands:
+        return
+
+    # The link that selects the installed release is only the last step of "install".
+    if result.purpose.topic is Topic.SOFTWARE and any(effect.verb is Verb.LINK for effect in result.effects):
+        return
+
+    detail = result.resource if not result.message else describe_change(result)
+    if block := _BLOCK_RESOURCE.fullmatch(result.resource):
+        # The line says what the block does, so only the file's path is news.
+        if block[1] in line.text:
+            return
+        detail = f"in {block[1]}"
+    line.details.setdefault(detail, set()).add(host)
+
+    is_own = bool(block) or any(effect.target in own_paths for effect in result.effects)
+    if not (_is_addition(result) or (is_own and result.purpose.covers_own_files)):
+        line.notable_details.add(detail)
+
+
+def get_phrase(result: Result) -> str:
+    """Return the words of a change's purpose, or "" if it has none."""
+    if not result.purpose:
+        return ""
+    return result.purpose.undo if result.undoes_purpose else result.purpose.action
+
+
+def _is_addition(result: Result) -> bool:
+    """Return whether a change is known to leave everything in place that the host already has."""
+    return bool(get_added_kind(result)) or result.message in (Verb.UNPACK, Verb.ADD, Verb.CREATE)
+
+
+def _join_lines(lines: Iterable[PlanLine]) -> list[PlanLine]:
+    """Join the lines that have the same phrase and the same hosts, so that one line lists all their subjects."""
+    joined: dict[tuple[str, frozenset[str]], PlanLine] = {}
+    for line in lines:
+        first = joined.setdefault((line.phrase, frozenset(line.hosts)), line)
+        if first is not line:
+            first.subjects += line.subjects
+            first.details |= line.details
+            first.notable_details |= line.notable_details
+            first.briefs += line.briefs
+    return list(joined.values())
+
+
+def condense_lines(lines: Iterable[PlanLine]) -> list[PlanLine]:
+    """Merge the routine lines of a section that have the same brief phrase. All other lines stay as they are."""
+    condensed: list[PlanLine] = []
+    merged_by_phrase: dict[str, PlanLine] = {}
+    for line in lines:
+        if not line.is_routine:
+            condensed.append(line)
+            continue
+
+        for brief in line.briefs:
+            if brief == UNMENTIONED:
+                continue
+            if brief.phrase not in merged_by_phrase:
+                merged_by_phrase[brief.phrase] = PlanLine(brief.phrase, hosts=set(line.hosts))
+                condensed.append(merged_by_phrase[brief.phrase])
+
+            merged = merged_by_phrase[brief.phrase]
+            merged.varies_by_host |= merged.hosts != line.hosts
+            merged.hosts |= line.hosts
+            if brief.subject not in merged.subjects:
+                merged.subjects.append(brief.subject)
+    return condensed
