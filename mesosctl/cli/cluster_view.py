@@ -50,10 +50,12 @@ class ClusterView(View[P, R]):
         if diffs or self.session.options.verbose:
             lines = [
                 *changes.format_changes(plan.report, titles, diffs=diffs),
-                *plan_overview.format_effects(plan.report, titles),
+                *plan_overview.format_effects(plan.report, titles, verbose=self.session.options.verbose),
             ]
         else:
-            lines = list(plan_overview.format_overview(plan.report, titles))
+            facts = plan.changes[0].context.facts if plan.changes else {}
+            own_paths = {name: host_facts.ownership.paths for name, host_facts in facts.items()}
+            lines = list(plan_overview.format_overview(plan.report, titles, own_paths))
         for line in lines:
             echo(line)
 
@@ -75,8 +77,13 @@ class ReportView(ClusterView[P, R]):
         if self.diff and outcome:
             self.show_changes(Plan(steps=plan.steps, report=outcome.report), diffs=True)
         if report := get_final_report(plan, outcome):
-            summary.show_summary(report, self.session.options, with_text=self.has_summary(plan, outcome))
+            state = self.describe_new_state(plan, report) if outcome and not report.failed else ""
+            summary.show_summary(report, self.session.options, with_text=self.has_summary(plan, outcome), state=state)
         self.show_advice(plan, outcome, self.exit_code(plan, outcome))
+
+    def describe_new_state(self, plan: P, report: Report) -> str:
+        """Return a sentence for the summary that says what the user has, now that all hosts have succeeded."""
+        return ""
 
     def has_summary(self, plan: P, outcome: R | None) -> bool:
         """Return whether to print the report's summary as text. A JSON or YAML document always has the report."""

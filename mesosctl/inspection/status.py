@@ -96,6 +96,16 @@ class ClusterStatus:
         )
 
     @property
+    def can_run_tasks(self) -> bool:
+        """Whether a master leads and has an agent, and any Marathon is connected to it. Other hosts may be down."""
+        masters, marathon = self.healths.get("masters"), self.healths.get("marathon")
+        if self.disasters or not (isinstance(masters, MastersHealth) and len(masters.leaders) == 1 and masters.agents):
+            return False
+        return not isinstance(marathon, MarathonHealth) or (
+            len(marathon.leaders) == 1 and marathon.subscribed is not False
+        )
+
+    @property
     def troubled_apps(self) -> tuple[Diagnosis, ...]:
         """The apps and pods that are failing, waiting or unhealthy."""
         marathons = self.healths.get("marathon")
@@ -256,7 +266,7 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     return replace(status, disasters=disasters.diagnose(run.cluster, run.facts, run.report.failures))
 
 
-def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStatus:
+def wait_until_settled(fetch_status: Callable[[], ClusterStatus], timeout: float = READY_TIMEOUT) -> ClusterStatus:
     """Poll `fetch_status` after a start of the cluster, until the status is good or waiting would not improve it.
 
     Returns the last status. Waiting helps in two cases. A new Marathon leader subscribes to the master a moment after
@@ -273,7 +283,7 @@ def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStat
         is_locked_out = any(is_refused_login(host.failure) for host in status.hosts)
         return None if may_improve and not is_locked_out else status
 
-    return wait_until(get_status_if_settled, timeout=READY_TIMEOUT, interval=1) or fetch_status()
+    return wait_until(get_status_if_settled, timeout=timeout, interval=1) or fetch_status()
 
 
 def _is_electing(status: ClusterStatus) -> bool:

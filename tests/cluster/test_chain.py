@@ -109,7 +109,7 @@ def install(desk: Desk) -> None:
 def bootstrap_and_start(desk: Desk, site: Site, max_log_lines: int = 100) -> None:
     screen = desk.type(BOOTSTRAP)
     assert f"Are these {len(site.lab.hosts)} fingerprints correct?" in screen
-    for said in ("Preflight checks of 5 new hosts passed.", "changes on 5 hosts"):
+    for said in ("Preflight checks of 5 new hosts passed.", "5 hosts changed"):
         assert said in screen
 
     # Only slow steps are reported as in progress, so the number of those lines depends on the machine.

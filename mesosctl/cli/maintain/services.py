@@ -28,9 +28,14 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.logs import find_component
 from mesosctl.inspection.status import wait_until_settled
+from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.hosts.stop_and_restart import StopCluster, StopPlan, make_restart_operation
 from mesosctl.operations.setup.start_cluster import StartCluster
+from mesosctl.support.text import host_list
+
+SETTLE_SECONDS_AFTER_FAILURE = 15
+"""The status may never become good if a host has failed, so `start-cluster` waits for it only briefly."""
 
 
 @click.command(short_help="Start the services of the cluster.")
@@ -55,13 +60,29 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
       mesosctl start-cluster staging.yaml
     """
     session = Session(inventory, options, uses_proxy=False)
-    code = session.perform(StartCluster(), ReportView(session), yes=True, dry_run=dry_run)
+    view = StartView(session)
+    code = session.perform(StartCluster(), view, yes=True, dry_run=dry_run)
+    if view.failed_hosts and options.output == "text":
+        status = wait_until_settled(session.status, timeout=SETTLE_SECONDS_AFTER_FAILURE)
+        status_table.show_partly_started_cluster(session.cluster, status, view.failed_hosts)
     if dry_run or code is not ExitCode.OK:
         return code
 
     status = wait_until_settled(session.status)
     status_table.show_started_cluster(session.cluster, status, verbose=options.verbose)
     return ExitCode.OK if status.is_working else ExitCode.FAILED
+
+
+class StartView(ReportView[Plan, Outcome]):
+    """The view of `start-cluster`."""
+
+    failed_hosts: tuple[str, ...] = ()
+    """The hosts that have failed in a start of the whole cluster, if others have succeeded."""
+
+    def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
+        report = outcome.report if outcome and code is ExitCode.FAILED else None
+        if report and self.session.context.selects_all_hosts and len(report.failures) < len(report.hosts):
+            self.failed_hosts = tuple(report.failures)
 
 
 @click.command(short_help="Stop the services of the cluster.")
@@ -96,6 +117,9 @@ class StopView(ReportView[StopPlan, Outcome]):
     The view prints the usual plan, and then what will stop working (`plan.outages`). Some clusters kill their tasks if
     the services stay stopped for too long. `plan.deadlines` has the warnings about that.
     """
+
+    def describe_new_state(self, plan: StopPlan, report: Report) -> str:
+        return f"The cluster's services are stopped on {host_list(report.hosts, 40)}."
 
     def show_plan(self, plan: StopPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)

@@ -7,7 +7,7 @@ whole cluster. The summary has a line for each component, such as ZooKeeper or t
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import click
 
@@ -65,6 +65,23 @@ def show_started_cluster(cluster: Cluster, status: ClusterStatus, *, verbose: bo
     _print_lines(_format_summary(cluster, status))
     _print_lines(_format_conclusion(cluster, status))
     _print_lines(web_uis.format_next_steps(cluster, status))
+
+
+def show_partly_started_cluster(cluster: Cluster, status: ClusterStatus, failed_hosts: Collection[str]) -> None:
+    """Print whether the cluster works although `start-cluster` has failed on some hosts, and its web UIs."""
+    if control_machine.makes_status_misleading(status.out_of_date):
+        _print_lines(_format_out_of_date(status))
+        return
+
+    _print_lines(_format_summary(cluster, status))
+    _print_lines(web_uis.format_addresses(cluster, status))
+
+    names = host_list(failed_hosts, _HOST_LIST_WIDTH)
+    if status.can_run_tasks:
+        result = click.style(f"The cluster works, despite the failure on {names}.", fg="yellow", bold=True)
+    else:
+        result = click.style("The cluster does not work, as far as the reachable hosts can tell.", fg="red", bold=True)
+    _print_lines(["", result, "Next: fix the failure above, and run `mesosctl start-cluster` again"])
 
 
 def _print_lines(lines: Iterable[str]) -> None:

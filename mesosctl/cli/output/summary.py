@@ -26,7 +26,7 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output.changes import STATUS_COLOURS
+from mesosctl.cli.output.achievements import format_achievements
 from mesosctl.cli.output.failures import FailureGroup, format_differences, get_first_line, group_failures
 from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
@@ -40,26 +40,27 @@ MESSAGE_TAIL_LINES = 6
 """On a terminal, a failure's message is shortened to its first line and this many lines from its end."""
 
 
-def show_summary(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
+def show_summary(report: Report, options: RunOptions, *, with_text: bool = True, state: str = "") -> None:
     """Print the summary as text, or as a JSON or YAML document if --output asks for that.
 
-    `with_text=False` suppresses the text form. A requested document is still printed.
+    `with_text=False` suppresses the text form. A requested document is still printed. `state` is a sentence
+    that says what the user now has.
     """
     # If standard output is a closed pipe, go on, so that the exit code still reports the result.
     with suppress(BrokenPipeError):
 
         def show_as_text(report: Report) -> None:
             if with_text:
-                show_text(report, verbose=options.verbose)
+                show_text(report, verbose=options.verbose, state=state)
 
         render(report, options.output, text=show_as_text, document=build_document)
 
 
-def show_text(report: Report, *, verbose: bool = False) -> None:
+def show_text(report: Report, *, verbose: bool = False, state: str = "") -> None:
     """Print the summary as text. Unless `verbose` is set, it is shortened to the terminal's height."""
     size = shutil.get_terminal_size((100, 40))
     height = size.lines if screen.stream.isatty() and not verbose else _UNLIMITED_HEIGHT
-    echo("\n".join(format_summary(report, size.columns, height, verbose=verbose)), wrap=True)
+    echo("\n".join(format_summary(report, size.columns, height, verbose=verbose, state=state)), wrap=True)
 
 
 def show_failures_and_notes(report: Report) -> None:
@@ -123,71 +124,49 @@ def _build_host_document(host: HostReport) -> dict[str, Any]:
     }
 
 
-def format_summary(report: Report, width: int, height: int, *, verbose: bool = False) -> list[str]:
+def format_summary(report: Report, width: int, height: int, *, verbose: bool = False, state: str = "") -> list[str]:
     """Return the summary as at most `height` - 1 lines, which leaves a line for the shell's prompt.
 
-    If the full text is too long, the failures are reduced to one line for each cause, and the table of counts moves to
+    If the full text is too long, the failures are reduced to one line for each cause, and the achievements move to
     the end. Whatever still does not fit is cut off.
     """
     head = ["", _format_headline(report)]
     max_body_lines = height - 1 - len(head)
-    counts, notes = _format_counts(report, width), _format_notes(report, width)
+    achievements = [f"  {line}" for line in (state, *format_achievements(report)) if line]
+    notes = _format_notes(report, width)
     interruption = _format_interruption(report, width)
 
     failures = _format_failures(report, width, verbose=verbose, shortens_messages=height < _UNLIMITED_HEIGHT)
-    body = [*counts, *failures, *interruption, *notes]
+    body = [*achievements, *failures, *interruption, *notes]
     if len(body) > max_body_lines:
         body = _truncate_lines(
-            [*_format_failures_briefly(report, width), *interruption, *notes, *counts], max_body_lines
+            [*_format_failures_briefly(report, width), *interruption, *notes, "", *achievements], max_body_lines
         )
     return [*head, *body]
 
 
 def _format_headline(report: Report) -> str:
-    """Return the first line, such as `bootstrap prod: 12 changes on 5 hosts in 8.3 s`."""
+    """Return the first line, such as `bootstrap prod: 2 of 5 hosts changed in 8.3 s`."""
+    total = len(report.hosts)
     failed = len(_list_failed_hosts(report))
-    changes, pending = report.count(Status.CHANGED), report.count(Status.PENDING)
+    changed = sum(bool(host.count(Status.CHANGED)) for host in report.hosts.values())
+    pending = sum(bool(host.count(Status.PENDING)) for host in report.hosts.values())
+
+    def format_share(count: int) -> str:
+        return plural(count, "host") if count == total or failed else f"{count} of {total} hosts"
 
     parts = []
     if report.interrupted:
         parts.append(click.style("interrupted", fg="red", bold=True))
     if failed:
-        parts.append(click.style(f"{failed} of {len(report.hosts)} hosts failed", fg="red", bold=True))
+        parts.append(click.style(f"{failed} of {total} hosts failed", fg="red", bold=True))
     if pending:
-        parts.append(click.style(f"{plural(pending, 'change')} pending", fg="yellow", bold=True))
-    elif changes:
-        parts.append(click.style(plural(changes, "change"), bold=True))
+        parts.append(click.style(f"changes pending on {format_share(pending)}", fg="yellow", bold=True))
+    elif changed:
+        parts.append(click.style(f"{format_share(changed)} changed", bold=True))
     elif not parts:
-        parts.append(click.style("nothing to change", fg="green", bold=True))
-
-    # "2 of 5 hosts failed" needs no "on 5 hosts" after it.
-    has_only_failures = failed and not (changes or pending)
-    where = "" if has_only_failures else f" on {plural(len(report.hosts), 'host')}"
-    return (
-        f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {format_duration(report.seconds, tenths=True)}"
-    )
-
-
-def _format_counts(report: Report, width: int) -> list[str]:
-    """Return a table that counts each host's results by status. Hosts with the same counts share a row."""
-    statuses = [status for status in Status if report.count(status)]
-    hosts_by_counts: dict[tuple[int, ...], list[str]] = {}
-    for name, host in report.hosts.items():
-        counts = tuple(host.count(status) for status in statuses)
-        hosts_by_counts.setdefault(counts, []).append(name)
-    if not statuses:
-        return []
-
-    # Each count has a column of 9 characters. After a gap of 2, the hosts get the rest of the line.
-    hosts_width = width - 9 * len(statuses) - 2
-    table = ["", "".join(f"{status:>9}" for status in statuses) + "  hosts"]
-    for counts, hosts in hosts_by_counts.items():
-        cells = (
-            click.style(f"{count or '-':>9}", fg=STATUS_COLOURS[status] if count else None)
-            for count, status in zip(counts, statuses, strict=True)
-        )
-        table.append("".join(cells) + "  " + host_list(hosts, hosts_width))
-    return table
+        parts.append(f"{click.style('nothing to change', fg='green', bold=True)} on {plural(total, 'host')}")
+    return f"{report.action} {report.cluster}: {', '.join(parts)} in {format_duration(report.seconds, tenths=True)}"
 
 
 def _format_failures(report: Report, width: int, *, verbose: bool, shortens_messages: bool) -> list[str]:

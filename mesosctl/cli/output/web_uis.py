@@ -21,8 +21,8 @@ _CONTENTS = {"Marathon": "apps, jobs and their logs", "Mesos": "hosts and their 
 """What the user finds in each web UI, by its title."""
 
 
-def format_next_steps(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
-    """Yield the last lines of `start-cluster`: the addresses of the web UIs, how to log in, and the next command."""
+def format_addresses(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
+    """Yield the addresses of the web UIs that have a leader, and how to reach them and log in."""
     tunnels = plan_tunnels(cluster, status)
     if urls := find_web_uis(cluster, status) | {tunnel.title: tunnel.url for tunnel in tunnels}:
         yield ""
@@ -36,6 +36,10 @@ def format_next_steps(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
             yield _format_ssh_command(cluster, same_host)
         yield from format_login_hints(cluster)
 
+
+def format_next_steps(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
+    """Yield the last lines of `start-cluster`: the addresses of the web UIs, how to log in, and the next command."""
+    yield from format_addresses(cluster, status)
     yield ""
     inventory = _list_inventory_option(cluster)
     marathon = status.healths.get("marathon")

@@ -28,13 +28,14 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.host_trust import trust_new_hosts
 from mesosctl.cli.output import summary, versions
+from mesosctl.cli.output.achievements import describe_installed_cluster
 from mesosctl.cli.output.tasks_and_volumes import format_deleted_volumes, format_killed_tasks
 from mesosctl.cli.questions import require_operator
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Cluster
-from mesosctl.model.report import Action, Status
+from mesosctl.model.report import Action, Report, Status
 from mesosctl.model.shared_files import advise_on_shared_files
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
@@ -141,6 +142,10 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         # last, so that it appears directly above the request for confirmation.
         if plan.exposure_warning:
             echo(f"warning: {plan.exposure_warning}", wrap=True, err=True)
+
+    def describe_new_state(self, plan: BootstrapPlan, report: Report) -> str:
+        is_complete = not self.session.options.limit
+        return describe_installed_cluster(self.cluster) if is_complete and report.count(Status.CHANGED) else ""
 
     def show_advice(self, plan: BootstrapPlan, outcome: Upgraded | None, code: ExitCode) -> None:
         """Print what the operator should do next.
@@ -256,6 +261,12 @@ class ResetView(ReportView[ResetPlan, Outcome]):
     deletes_data: bool
     yes_option = "--yes-really NAME"
     """The option that error messages recommend for skipping the confirmation."""
+
+    def describe_new_state(self, plan: ResetPlan, report: Report) -> str:
+        if self.session.limit.stages is not None or not report.count(Status.CHANGED):
+            return ""
+        data = "deleted" if self.deletes_data else "kept"
+        return f"The cluster is uninstalled from {host_list(report.hosts, 40)}. Its data and logs there were {data}."
 
     def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)

@@ -40,6 +40,7 @@ from mesosctl.cli.common import (
     run_options,
 )
 from mesosctl.cli.host_trust import trust_new_hosts
+from mesosctl.cli.output.achievements import describe_proxy
 from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.output.route_tables import format_route_tables
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
@@ -125,7 +126,7 @@ def set_(
         )
     if not (yes or dry_run):
         trust_new_hosts(session)
-    return session.perform(SetProxy(url), ProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
+    return session.perform(SetProxy(url), SetProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 @proxy.command()
@@ -165,6 +166,14 @@ class ProxyView(ReportView[Plan, Outcome]):
                 f"warning: {host_list(report.failures, 60)} may still have the previous proxy settings\n"
                 f"  → once that is fixed, repeat this command: mesosctl {report.action}"
             )
+
+
+class SetProxyView(ProxyView):
+    """The view of `proxy set`, whose summary says which proxy the hosts now have."""
+
+    def describe_new_state(self, plan: Plan, report: Report) -> str:
+        # Only the plan's cluster has a URL that was given on the command line.
+        return describe_proxy(plan.changes[0].context.cluster, report)
 
 
 @proxy.command()

@@ -6,6 +6,7 @@ import io
 import itertools
 import json
 import queue
+from dataclasses import replace
 
 import click
 import pytest
@@ -20,7 +21,9 @@ from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import text_hidden_by
 from mesosctl.errors import ExitCode
+from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.model.report import (
+    Action,
     HostFailure,
     HostReport,
     Report,
@@ -61,15 +64,20 @@ def text(of: Report, width: int = 100, height: int = 30) -> list[str]:
 
 
 class TestSummary:
-    def test_hosts_with_the_same_result_share_a_line(self) -> None:
-        both = (Status.OK, Status.CHANGED)
-        lines = text(report(host("h1", *both), host("h2", *both), host("h3", *both), host("h7", Status.OK)))
-        assert lines[1] == "bootstrap demo: 3 changes on 4 hosts in 1 min 1 s"
-        assert lines[3:] == [
-            "       ok  changed  hosts",
-            "        1        1  h1-h3",
-            "        1        -  h7",
+    def test_it_says_what_the_hosts_that_succeeded_now_have(self) -> None:
+        setting = replace(changed(File(path="/a", content=""), "change"), purpose=Purpose(Topic.CLUSTER, "tune it"))
+        restart = replace(changed(Service(name="it"), "restart"), actions=frozenset({Action.RESTART}), subject="it")
+        hosts = [host("h1"), host("h2"), host("h3")]
+        for changed_host in hosts[:2]:
+            changed_host.stages[0].results += [setting, restart]
+        assert text(report(*hosts))[1:] == [
+            "bootstrap demo: 2 of 3 hosts changed in 1 min 1 s",
+            "  Done: tune it on h1-h2",
+            "  Restarted: it on h1-h2",
         ]
+
+        hosts[1].failure = FULL
+        assert text(report(*hosts))[2:4] == ["  Done: tune it on h1", "  Restarted: it on h1"]
 
     def test_a_failure_has_cause_message_and_what_to_do(self) -> None:
         lines = text(report(host("h1", Status.OK), host("h2", failure=FULL), host("h3", failure=FULL)))
@@ -90,7 +98,7 @@ class TestSummary:
         )
         found.interrupted = True
         lines = text(found)
-        assert lines[1] == "bootstrap demo: interrupted, 2 changes on 2 hosts in 1 min 1 s"
+        assert lines[1] == "bootstrap demo: interrupted, 2 hosts changed in 1 min 1 s"
         assert lines[-3:] == [
             "Stopped at:",
             "  h1: file /etc/1",
