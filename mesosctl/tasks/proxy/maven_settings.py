@@ -7,6 +7,8 @@ https://maven.apache.org/ref/current/maven-settings/settings.html
 
 from __future__ import annotations
 
+import codecs
+import re
 from dataclasses import dataclass, field
 from xml.etree import ElementTree
 from xml.parsers import expat
@@ -16,6 +18,7 @@ from mesosctl.support.frozen import frozen
 
 OUR_PROXY_IDS = ("mesosctl-http", "mesosctl-https")
 EMPTY_SETTINGS = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
+_DECLARED_ENCODING = re.compile(r"""\A(<\?xml[^>]*encoding\s*=\s*["'])([\w.-]+)""")
 
 
 class InvalidSettings(MesosctlError):
@@ -49,12 +52,14 @@ def merge(existing: str, proxies: str) -> str:
     """Return the settings.xml `existing` with `proxies` in place of mesosctl's earlier `<proxy>` elements.
 
     `existing` is "" if there is no file. `proxies` is the text of the new elements, indented by four spaces and without
-    a final newline. Raise InvalidSettings if `existing` is not a well-formed `<settings>` document in UTF-8.
+    a final newline. Raise InvalidSettings if `existing` is not a well-formed `<settings>` document.
+
+    A file that is not valid UTF-8 is converted to it, which means the same to Maven.
     """
     try:
         data = (existing if existing.strip() else EMPTY_SETTINGS).encode()
     except UnicodeEncodeError:
-        raise InvalidSettings("the file is not UTF-8") from None
+        data = _convert_to_utf8(existing.encode(errors="surrogateescape"))
 
     positions = _locate_elements(data)
     text = f"\n{proxies}".encode()
@@ -80,12 +85,29 @@ def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
 
     Raise ElementTree.ParseError if the XML is malformed.
     """
+    if isinstance(settings, bytes):
+        # The parser lacks multi-byte encodings such as GBK. In a string, it ignores the declared encoding.
+        settings = settings.decode(errors="replace")
+
     proxies: dict[str, list[dict[str, str]]] = {}
     for element in ElementTree.fromstring(settings).iterfind("{*}proxies/{*}proxy"):
         fields = {child.tag.rpartition("}")[2]: (child.text or "").strip() for child in element}
         if fields.get("active", "true") == "true":
             proxies.setdefault(fields.get("protocol", "http"), []).append(fields)
     return proxies
+
+
+def _convert_to_utf8(data: bytes) -> bytes:
+    """Return an XML document in UTF-8. Raise InvalidSettings if it is not in the encoding that it declares."""
+    declared = _DECLARED_ENCODING.match(data.decode("latin-1"))
+    encoding = declared[2] if declared else "UTF-8"
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        encoding = "UTF-16"
+
+    try:
+        return _DECLARED_ENCODING.sub(r"\1UTF-8", data.decode(encoding)).encode()
+    except (LookupError, UnicodeError):
+        raise InvalidSettings(f"the file is not {encoding}") from None
 
 
 def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, end_tag: bytes) -> tuple[int, int, bytes]:
