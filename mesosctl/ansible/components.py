@@ -50,6 +50,7 @@ from mesosctl.tasks.components import list_removal_modules
 from mesosctl.tasks.identity import SERVER_ROLES
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.service import AGENT
+from mesosctl.tasks.proxy_overrides.commands import allow_disabling, is_new_with_overrides
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.safety_checks import authority, identity
 from mesosctl.tasks.safety_checks.check import SurveyedRun
@@ -232,7 +233,10 @@ class HostComponents:
             refuse(identity.find_refusals(cluster, survey.facts, accepted))
             refuse(safety_checks.run_checks(checks, survey), accepted)
         if "proxy" in request.components:
-            self.gate.memory.once("trial of the proxy", lambda: self._test_proxy(survey))
+            # The first host may have had no reason to test the proxy, so the hosts with older settings get a test too.
+            reason = " for older settings" if is_new_with_overrides(cluster, host, facts) else ""
+            if self.gate.memory.once(f"trial of the proxy{reason}", lambda: self._test_proxy(survey)):
+                facts = allow_disabling(facts)
 
         return self._apply_resources(
             request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts)
@@ -242,15 +246,15 @@ class HostComponents:
         """Test the HTTP proxy from this host, and raise MesosctlError if the test fails.
 
         The caller wraps this method in `gate.memory.once`, so that only one host makes the test. Otherwise a wrong
-        password would be tried many times, and the proxy might lock the account. The method returns True only because
-        `once` needs a value to remember.
+        password would be tried many times, and the proxy might lock the account. Return whether older proxy settings
+        may be disabled.
         """
         context = self.gate.make_context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
         with advice_for_ansible():
             proxy_gate.check_changed_proxy_settings(context)
-        proxy.print_proxy_warnings(context, overrides=False)
-        return True
+        proxy.print_proxy_warnings(context)
+        return bool(context.survey.may_disable_overrides)
 
     def _get_admission_and_facts(self) -> tuple[Admission, Facts]:
         """Return the admission and the host's current facts.
@@ -268,6 +272,8 @@ class HostComponents:
             admission = self.gate.get_admission(instead_of=admission)
         if self.name not in admission.packages:
             raise MesosctlError("its facts could not be gathered, so it was not checked", fix="run the playbook again")
+        if self.name in admission.may_disable_overrides:
+            facts = allow_disabling(facts)
         return admission, replace(facts, packages=admission.packages[self.name])
 
     def _prepare_cluster(self, admission: Admission, component_names: Sequence[str], host: Host) -> Cluster:

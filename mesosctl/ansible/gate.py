@@ -79,6 +79,8 @@ class Admission:
 
     These hosts have left the cluster's Ansible groups, but still have the cluster's services installed.
     """
+    may_disable_overrides: frozenset[str]
+    """The new hosts whose older proxy settings are disabled, because the proxy has passed its test there."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -186,6 +188,7 @@ class Gate:
             cached_record=read_cached(ClusterState(cluster.state_dir)),
             packages={name: facts.packages for name, facts in survey.facts.items()},
             former={host.name: host for host in former},
+            may_disable_overrides=frozenset(context.survey.may_disable_overrides),
         )
 
     def _find_former_members(self, context: ClusterReader) -> dict[Host, Facts]:

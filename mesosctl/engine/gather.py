@@ -34,6 +34,7 @@ from mesosctl.facts import (
     network,
     ownership,
     proxy,
+    proxy_overrides,
     record,
     root_login,
     ssh,
@@ -64,6 +65,7 @@ TOPICS = {
     "mesos": mesos,
     "disks": disks,
     "proxy": proxy,
+    "proxy_overrides": proxy_overrides,
 }
 """The modules of the package `facts` whose script needs shell variables.
 
@@ -284,6 +286,7 @@ class FactsReader(PrintedValues):
             ownership=ownership.read(self),
             root_login=root_login.parse_sshd_settings(self.all("root_login")),
             proxy_files=proxy.read(self),
+            proxy_overrides=proxy_overrides.read(self),
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),

@@ -18,6 +18,7 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import Occupant, OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyFiles
+from mesosctl.facts.proxy_overrides import OverrideFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.ssh import SshFacts
@@ -208,6 +209,8 @@ class Facts:
     """sshd's settings for a login as root."""
     proxy_files: ProxyFiles = field(default_factory=ProxyFiles)
     """The proxy settings that are in the host's files now."""
+    proxy_overrides: OverrideFacts = field(default_factory=OverrideFacts)
+    """The files whose proxy settings may win over mesosctl's."""
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)

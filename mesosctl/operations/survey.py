@@ -36,6 +36,8 @@ class Survey:
     """The facts of the hosts that have answered, by host name."""
     unreachable: dict[str, HostFailure] = field(default_factory=dict)
     """Why each of the other hosts has not answered."""
+    may_disable_overrides: set[str] = field(default_factory=set)
+    """The hosts whose older proxy settings this operation disables, because the new proxy has passed its test there."""
     verdict: SafetyCheckResult | None = field(default=None, init=False)
     """The latest result of the safety checks, which is cleared when the survey expires."""
     _run: Run | None = field(default=None, init=False)

@@ -35,6 +35,7 @@ from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.mesos.service import MASTER
+from mesosctl.tasks.proxy_overrides.commands import allow_disabling
 
 if TYPE_CHECKING:
     from mesosctl.operations.bundles.offline import BundleSource
@@ -83,6 +84,8 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
     """
     try:
         cluster, facts = check_and_prepare(run, steps, mode, inputs)
+        for name in inputs.survey.may_disable_overrides & run.facts.keys():
+            run.facts[name] = allow_disabling(run.facts[name])
 
         # The hosts of ZooKeeper and the masters keep a record of the cluster's hosts and settings. Update that record
         # before any other change. A colleague with an older inventory then learns of the changes even if this run is

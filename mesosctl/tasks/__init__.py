@@ -10,7 +10,7 @@ This package contains:
 
     the basic installation   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/ (docs/install-guide.md)
     further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
-    further host settings    firewall/, network/, packages/, system/
+    further host settings    firewall/, network/, packages/, system/, proxy_overrides/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
     data about the services  component.py, components.py, ports.py, status.py, sections/ (their inventory keys)
     the wording of plans     purposes.py

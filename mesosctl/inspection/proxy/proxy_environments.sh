@@ -24,7 +24,7 @@ addresses() {
 	esac
 	grep -aiE '^(https?|ftp)_proxy=.' | sort -u | while read -r _variable; do
 		# What our own file sets is about to be replaced. On the RHEL family, /etc/bashrc reads it for SSH commands too.
-		case $1:$_written in login:*"=${_variable#*=}"* | ssh:*"=${_variable#*=}"*) continue ;; esac
+		case $1:$_written in unit:*) ;; *"=${_variable#*=}"*) continue ;; esac
 		tell environment "$1 $(printf %s "$_variable" | base64 -w 0) $(origin "$_variable" "$2")"
 	done
 }
@@ -52,7 +52,8 @@ if grep -qs mesosctl "$profile"; then
 	_login=$(mktemp) # not a pipe, which a program that the profile leaves running would keep open
 	for _user in $users; do
 		timeout -k 1 10 runuser -l "$_user" -c env </dev/null >"$_login" 2>/dev/null
-		addresses login "$(home_of "$_user")" <"$_login"
+		if [ "$_user" = root ]; then _kind=login; else _kind=user; fi
+		addresses $_kind "$(home_of "$_user")" <"$_login"
 	done
 	rm -f "$_login"
 fi

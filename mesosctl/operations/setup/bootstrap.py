@@ -30,7 +30,7 @@ from mesosctl.operations.parts import key_files
 from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import require_intact_data
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.setup import proxy
+from mesosctl.operations.setup import proxy, remaining_overrides
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
@@ -113,7 +113,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         _refuse_edition_ahead_of_upgrade(context)
 
         if any("proxy" in step.stage.components for step in plan.steps):
-            proxy.print_proxy_warnings(context, overrides=context.shows_preview)
+            proxy.print_proxy_warnings(context)
 
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Print the warnings, and return the plan with its dry run and with any upgrade that the dry run reveals.
@@ -122,6 +122,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         """
         plan = replace(plan, exposure_warning=describe_exposure(context))
         _announce_side_effects(plan, context)
+        if any(change.sets_proxy for change in plan.changes):
+            remaining_overrides.warn_before_run(context, ask_hosts=context.shows_preview)
 
         may_upgrade = _installs_software(context) and implicit.may_be_due(context)
         if not may_upgrade:

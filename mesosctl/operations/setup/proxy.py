@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
-from mesosctl.inspection.proxy import proxy_answers, proxy_overrides, proxy_trial
+from mesosctl.inspection.proxy import proxy_answers, proxy_trial
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.model.cluster_cache import once_per_cluster
@@ -22,6 +22,7 @@ from mesosctl.model.report import Report, Status
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
+from mesosctl.operations.setup import remaining_overrides
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Effect, Stage
@@ -57,6 +58,7 @@ class SetProxy(StepsOperation):
         """
         super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
         self._url = _parse_proxy_url(url) if url else None
+        self._overrides: remaining_overrides.FindingsByHost = {}
 
     def plan(self, context: ClusterReader) -> Plan:
         text = self._edit_inventory(context)
@@ -70,13 +72,22 @@ class SetProxy(StepsOperation):
         # Use the context that the plan was made with, because only that context has the edited inventory.
         edited = plan.changes[0].context
         proxy_gate.check_changed_proxy_settings(edited, command=self.action, always=True, url_argument=self._url)
-        print_proxy_warnings(edited, overrides=True)
+        print_proxy_warnings(edited)
+        self._overrides = remaining_overrides.warn_before_run(edited, ask_hosts=True)
+
+    def preview(self, plan: Plan, context: ClusterReader) -> Plan:
+        plan = super().preview(plan, context)
+        if plan.report and not plan.pending:  # `apply` will not be called
+            remaining_overrides.fail_overridden_hosts(plan.report, self._overrides)
+        return plan
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         text = self._edit_inventory(context)
         edited = context if text is None else _select_same_hosts(context, context.write_inventory(text))
         outcome = super().apply(plan, edited)
         warn_of_outdated_apps(edited)
+        if outcome.report:
+            remaining_overrides.check_after_run(edited, outcome.report, self._overrides)
         return outcome
 
     def _edit_inventory(self, context: ClusterReader) -> bytes | None:
@@ -136,11 +147,8 @@ def _without_proxy(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=Proxy(tools=cluster.proxy.tools, users=cluster.proxy.users))
 
 
-def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
-    """Print the warnings about the proxy settings that concern this run.
-
-    With `overrides`, the hosts are also searched for other settings that take precedence over ours.
-    """
+def print_proxy_warnings(context: ClusterReader) -> None:
+    """Print the warnings about the proxy settings that concern this run."""
     if not context.cluster.proxy.configured:
         return
     reached = proxy_gate.list_reached_hosts(context)
@@ -150,8 +158,6 @@ def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
     is_new = sum(len(hosts) for hosts in hosts_by_previous_proxy.values()) == len(reached)
     for warning in _list_warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
-    if overrides:
-        _warn_of_overrides(context)
 
 
 def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
@@ -168,17 +174,6 @@ def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: boo
     for mirror, note in proxy_advice.mirror_notes(context.cluster).items():
         if engines and (is_new or not any(mirror.rstrip("/") in (engine.settings or "") for engine in engines)):
             yield note
-
-
-def _warn_of_overrides(context: ClusterReader) -> None:
-    """Warn of settings on the hosts that take precedence over our proxy settings."""
-    with context.open_run() as run:
-        run.gather()
-        by_host = proxy_overrides.gather(run)
-    for hosts, override in proxy_gate.group_by_finding(by_host):
-        # Skip Maven, because this run will itself correct Maven's settings.
-        if override.tool != "maven":
-            proxy_gate.warn_of_finding(context, hosts, override)
 
 
 def warn_of_outdated_apps(context: ClusterWriter) -> None:

@@ -260,7 +260,7 @@ IDS = (
         meaning="No other file on the host overrides the proxy in the inventory.",
         consequence="A tool that reads such a file keeps using the other proxy, whatever mesosctl configures.",
         method="Warns about [files that set another proxy](../proxy.md#if-a-host-still-uses-the-old-proxy).",
-        advice="Remove the proxy setting from the file that the message shows.",
+        advice="Run `mesosctl proxy set`, which disables the setting. A host's first `bootstrap` does that too.",
     ),
     declare(
         IdKind.PREFLIGHT,

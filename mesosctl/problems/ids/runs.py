@@ -65,6 +65,13 @@ IDS = (
     ),
     declare(
         IdKind.FAILURE,
+        "proxy-overridden",
+        meaning="`proxy set` has written its settings, but could not disable [an older "
+        "setting](../proxy.md#if-a-host-still-uses-the-old-proxy) that overrides them.",
+        advice="Follow the message's advice for that setting, and run `mesosctl proxy set` again.",
+    ),
+    declare(
+        IdKind.FAILURE,
         "key-accepted",
         meaning="An SSH key that you revoked still gives access to the host. It is listed in [a line that mesosctl "
         "does not manage](ssh.md#where-the-keys-are-installed).",

@@ -29,18 +29,18 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     A host that is not an agent gets no engine. Its resources only remove any setup of Docker's `live-restore` that
     mesosctl made earlier.
     """
-    engine_resources = _build_agent_resources(cluster, facts) if host.has(Role.AGENT) else []
+    engine_resources = _build_agent_resources(cluster, host, facts) if host.has(Role.AGENT) else []
     return [*engine_resources, *live_restore.resources(cluster, host, facts)]
 
 
-def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
+def _build_agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the engine's settings, packages and service for an agent.
 
     With `docker.source: none` in the inventory, mesosctl does not manage the engine. The result then has only the
     registry mirrors and the certificates of registries.
     """
     registry_resources = [
-        *registries.build_mirror_resources(cluster, facts),
+        *registries.build_mirror_resources(cluster, host, facts),
         *registries.build_ca_resources(cluster, facts),
     ]
     if choose_engine_source(cluster, facts) == "none":

@@ -26,7 +26,7 @@ from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.problems import Problem
@@ -37,6 +37,7 @@ from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.settings import formats
 from mesosctl.tasks.docker import daemon_json, first_start, live_restore, restart
 from mesosctl.tasks.docker.repository import choose_engine_source
+from mesosctl.tasks.proxy_overrides import commands as override_commands
 from mesosctl.templates.filters import sh
 
 MIRRORS_KEY = "registry-mirrors"
@@ -102,7 +103,7 @@ def find_registries_untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) 
     ]
 
 
-def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
+def build_mirror_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the command that brings the registry mirrors in daemon.json in line with the inventory.
 
     Return an empty list if mesosctl has no mirrors to add or remove. Also return an empty list if daemon.json is not
@@ -122,6 +123,13 @@ def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     )
     recorded = engine.own_mirrors or ()
     apply_variables = _build_mirror_variables(text, declared, recorded)
+
+    # An earlier stage edits an older proxy in daemon.json, unless `--limit` skips that stage.
+    for edit in override_commands.list_edits(cluster, host, facts):
+        if edit.changes and edit.file.path == engine.config:
+            edited_variables = _build_mirror_variables(edit.text, declared, recorded)
+            apply_variables += f"if {override_commands.format_done_test(edit)}; then\n{edited_variables}fi\n"
+
     # `mesosctl reset` removes mesosctl's live-restore setting from daemon.json before it reverts this command. So the
     # revert must expect the file without that setting.
     text_at_reset = live_restore.strip_own_setting(engine, text)

@@ -24,6 +24,7 @@ from mesosctl.tasks.proxy import (
     users,
     wget,
 )
+from mesosctl.tasks.proxy_overrides.commands import build_edit_commands, build_reset_commands
 
 TITLE = "Proxy"
 
@@ -42,11 +43,11 @@ TOOLS = (
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a host's resources for using the proxy: its CA, every tool's files, and notes about missing users."""
-    desired = list(ca.resources(cluster, host, facts))
+    """Return a host's resources for the proxy: its CA, the edits of older settings, and every tool's files."""
+    desired = [*ca.resources(cluster, host, facts), *build_edit_commands(cluster, host, facts)]
     for tool in TOOLS:
         purpose = Purpose(
             Topic.SYSTEM, "configure the proxy for", "remove the proxy settings of", subject=tool.title or tool.switch
         )
         desired += with_purpose(purpose, tool.resources(cluster, host, facts))
-    return [*desired, *users.missing_user_notes(cluster, facts)]
+    return [*desired, *build_reset_commands(cluster, facts), *users.missing_user_notes(cluster, facts)]

@@ -146,9 +146,8 @@ def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -
     """
     # For login shells, `with_environments` also reads the proxy variables that the shells really get.
     answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
-    overrides = [
-        override for override in proxy_overrides.parse_overrides(cluster.proxy, answer) if override.tool == name
-    ]
+    findings = proxy_overrides.parse_findings(cluster, node, answer)
+    overrides = [finding.override for finding in findings if finding.override.tool == name]
     if overrides:
         raise AssertionError("; ".join(f"{override.message} ({override.fix})" for override in overrides))
 
@@ -362,9 +361,10 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
 @check(when=configures_tool("packages"))
 def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The package manager uses the proxy"""
-    assert_not_overridden(host, node, cluster, "apt")
+    has_apt = host.exists("apt-config")
+    assert_not_overridden(host, node, cluster, "apt" if has_apt else "dnf")
 
-    if host.exists("apt-config"):
+    if has_apt:
         dump = host.check_output("apt-config dump")
         settings = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
         assert_proxy_urls(settings, cluster)

@@ -1,0 +1,9 @@
+"""Disables the older proxy settings that would override mesosctl's, and restores them.
+
+    syntax.py, shell_syntax.py   find the settings in a file's text
+    kinds.py                     says for each kind of file how it is parsed, and what happens to its settings
+    edits.py                     computes the new text
+    commands.py, commands.sh     write that text, and the note with which the edit is undone
+
+This is not a part of `proxy/`, because `docker/` edits daemon.json too and must know what happens to that file.
+"""

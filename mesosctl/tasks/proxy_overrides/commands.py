@@ -1,0 +1,109 @@
+"""Turns the edits of overriding files into resources. They show no diff, because such a file may hold any password."""
+
+from __future__ import annotations
+
+import base64
+import functools
+import hashlib
+import importlib.resources
+import shlex
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.resources.program import STATE_DIR, without_comments
+from mesosctl.resources.types import Command, Resource
+from mesosctl.tasks.proxy_overrides import edits
+from mesosctl.tasks.proxy_overrides.edits import FileEdit
+from mesosctl.tasks.proxy_overrides.kinds import KINDS
+from mesosctl.tasks.proxy_overrides.syntax import JSON_PROXIES
+
+NOTES = f"{STATE_DIR}/proxy-overrides"
+
+
+def allow_disabling(facts: Facts) -> Facts:
+    """Return the facts with the permission to disable the host's older proxy settings."""
+    return replace(facts, proxy_overrides=replace(facts.proxy_overrides, may_disable=True))
+
+
+def is_new_with_overrides(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Return whether a host awaits its first `bootstrap`, and has older settings for that to disable."""
+    return not facts.enabled and bool(list_edits(cluster, host, allow_disabling(facts)))
+
+
+def list_edits(cluster: Cluster, host: Host, facts: Facts) -> list[FileEdit]:
+    """Return the edits that a run will make on a host."""
+    found = facts.proxy_overrides
+    planned = (edits.plan_edit(cluster, host, file, may_disable=found.may_disable) for file in found.files)
+    return [edit for edit in planned if edit.changes or edit.note != edit.file.note]
+
+
+def build_edit_commands(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the commands that edit the files. They expect the texts in the facts, so they must be applied first."""
+    return [_build_command(edit, facts) for edit in list_edits(cluster, host, facts)]
+
+
+def build_reset_commands(cluster: Cluster, facts: Facts) -> list[Resource]:
+    """Return the commands whose reversal restores the files. They must be listed last, to be reverted first."""
+    commands: list[Resource] = []
+    for file in facts.proxy_overrides.files:
+        if file.note:
+            command = _build_command(edits.plan_restoration(cluster, file), facts)
+            name = f"edit of {command.name}"
+            commands.append(replace(command, name=name, check="[ 1 ]", apply=":", revert=command.apply))
+    return commands
+
+
+def format_done_test(edit: FileEdit) -> str:
+    """Return a shell command that succeeds once an edit has been made, even if the file has changed again since."""
+    return f"(\n{_build_preamble(edit)}has_final_note\n)"
+
+
+def _build_command(edit: FileEdit, facts: Facts) -> Command:
+    file, preamble = edit.file, _build_preamble(edit)
+    location = edits.format_location(file.path, (change.line for change in edit.changes))
+    action = edit.changes[-1].action if edit.changes else "forget the older proxy in"
+    restarts_docker = edit.changes and any(KINDS[kind].switch == "docker" for kind in file.kinds)
+    reloads_systemd = "systemd" in file.kinds and facts.init == "systemd"
+
+    return Command(
+        name=f"older proxy in {location}",
+        check=f"{preamble}is_edited",
+        apply=f"{preamble}edit_file" + (" && systemctl daemon-reload" if reloads_systemd else ""),
+        notify=(facts.docker_engine.service,) if restarts_docker else (),
+        purpose=Purpose(Topic.SYSTEM, action, action, subject=location),
+    )
+
+
+def _build_preamble(edit: FileEdit) -> str:
+    """Return the variables and functions of commands.sh."""
+    file = edit.file
+    before, after = (file.text, edit.text) if edit.changes else ("", "")
+    if "docker-json" in file.kinds:
+        # `reset` removes mesosctl's other settings from daemon.json first, so only this part is still as it was.
+        before, after = ("".join(JSON_PROXIES.findall(text)[:1]) for text in (before, after))
+
+    interim = edit.note or file.note
+    if edit.note and file.note:
+        interim = replace(edit.note, values=tuple(dict.fromkeys(edit.note.values + file.note.values)))
+
+    variables = {
+        "file": file.path,
+        "before": _encode(before),
+        "after": _encode(after),
+        "note_file": f"{NOTES}/{hashlib.sha256(file.path.encode()).hexdigest()[:16]}",
+        "interim_note": interim.format() if interim else "",
+        "final_note": edit.note.format() if edit.note else "",
+    }
+    return " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items()) + f"\n{_read_script()}"
+
+
+def _encode(text: str) -> str:
+    """Return a text in base64, because a file need not be in UTF-8."""
+    return base64.b64encode(text.encode(errors="surrogateescape")).decode()
+
+
+@functools.cache
+def _read_script() -> str:
+    return without_comments(importlib.resources.files(__package__).joinpath("commands.sh").read_text())

@@ -1,0 +1,213 @@
+"""Computes the text of a file with its overriding proxy settings disabled or restored.
+
+A disabled setting stays in its file with a marker, and an overwritten value is kept in the host's note. Both are undone
+in the file's present text, so whatever its owner has changed in the meantime survives.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import field
+from enum import StrEnum
+from urllib.parse import unquote
+
+from mesosctl.facts.proxy import FILES as OUR_FILES
+from mesosctl.facts.proxy_overrides import Access, CandidateFile, EditNote, ReplacedValue, list_searched_tools
+from mesosctl.model import Cluster, Host, Proxy
+from mesosctl.support.frozen import frozen
+from mesosctl.tasks.common import proxy_url
+from mesosctl.tasks.proxy_overrides.kinds import KINDS
+from mesosctl.tasks.proxy_overrides.syntax import Remedy, Setting
+
+_SUFFIX = "-disabled-by-mesosctl"
+_COMMENT = "# disabled by mesosctl: "
+_MARKER = re.compile(rf"[-_]disabled[-_]by[-_]mesosctl|{_COMMENT}")
+
+
+class Action(StrEnum):
+    """What an edit does to a setting. A plan prints the value before the file and the line."""
+
+    DISABLE = "disable the older proxy in"
+    REPLACE = "put the new proxy into"
+    RESTORE = "restore the older proxy in"
+
+
+@frozen(kw_only=True)
+class Change:
+    """The replacement of one span of a file's text."""
+
+    action: Action
+    line: int
+    span: tuple[int, int]
+    text: str = field(repr=False)
+
+
+@frozen(kw_only=True)
+class FileEdit:
+    file: CandidateFile
+    changes: tuple[Change, ...]
+    note: EditNote | None
+    """The note that the host needs afterwards, or None if nothing is left to undo."""
+
+    @property
+    def text(self) -> str:
+        """The file's new text."""
+        text = self.file.text
+        for change in sorted(self.changes, key=lambda change: change.span, reverse=True):
+            text = text[: change.span[0]] + change.text + text[change.span[1] :]
+        return text
+
+
+@frozen(kw_only=True)
+class Override:
+    """A setting that is in effect, and differs from the inventory."""
+
+    setting: Setting
+    line: int
+    declared: str = field(repr=False)
+    is_ours: bool
+    """Whether mesosctl has written the value, for an earlier proxy."""
+
+
+def find_overrides(cluster: Cluster, host: Host, file: CandidateFile) -> Iterator[Override]:
+    """Yield the settings in a file that give a managed tool another proxy than the inventory's."""
+    if not _is_managed(cluster, host, file):
+        return
+
+    noted = _match_noted_values(file)
+    for setting in KINDS[file.kinds[0]].find_settings(file.text):
+        declared = get_declared_value(cluster.proxy, setting.subject)
+        is_unset = setting.remedy is Remedy.EMPTY and not setting.value
+        if declared and not is_unset and not is_same_address(setting.value, declared):
+            line = _find_line(file.text, setting.key_span[0])
+            yield Override(setting=setting, line=line, declared=declared, is_ours=setting in noted)
+
+
+def explain_obstacle(cluster: Cluster, file: CandidateFile) -> str:
+    """Return why mesosctl does not edit a file, or "" if it does."""
+    if file.path in cluster.unmanaged_files:
+        return "`unmanaged_files` lists that file"
+    if file.path == "/etc/environment" and not cluster.proxy.tools.profile:
+        return "`proxy.tools.profile` is false"
+    if file.access is Access.FOREIGN:
+        return "the file belongs to another user"
+    return "the file is immutable or read-only" if file.access is Access.READ_ONLY else ""
+
+
+def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable: bool) -> FileEdit:
+    """Return the edit that brings a file in line with the inventory.
+
+    Without `may_disable`, only the values that mesosctl has already overwritten follow the inventory.
+    """
+    if not _is_managed(cluster, host, file):
+        return plan_restoration(cluster, file)
+    if explain_obstacle(cluster, file):
+        return FileEdit(file=file, changes=(), note=file.note)
+
+    changes = []
+    values = _match_noted_values(file)
+    for setting in list(values):
+        if not get_declared_value(cluster.proxy, setting.subject):
+            changes.append(_restore_value(file, setting, values.pop(setting)))
+
+    for override in find_overrides(cluster, host, file):
+        if not (may_disable or override.is_ours):
+            continue
+        setting, change = override.setting, _disable_setting(file, override)
+        changes.append(change)
+        if setting.remedy in (Remedy.EMPTY, Remedy.REPLACE):
+            key, present = _read_assignment(file, setting)
+            original = values[setting].original if override.is_ours else present
+            values[setting] = ReplacedValue(key=key, line=change.line, original=original, written=change.text)
+
+    note = EditNote(path=file.path, kinds=file.kinds, values=tuple(values.values())) if changes else file.note
+    return FileEdit(file=file, changes=tuple(changes), note=note)
+
+
+def plan_restoration(cluster: Cluster, file: CandidateFile) -> FileEdit:
+    """Return the edit that undoes mesosctl's edits. A file that has been left to another owner only loses its note."""
+    if file.path in cluster.unmanaged_files or file.access is Access.FOREIGN:
+        return FileEdit(file=file, changes=(), note=None)
+
+    changes = [_restore_value(file, setting, value) for setting, value in _match_noted_values(file).items()]
+    for marker in _MARKER.finditer(file.text):
+        line = _find_line(file.text, marker.start())
+        changes.append(Change(action=Action.RESTORE, line=line, span=marker.span(), text=""))
+    return FileEdit(file=file, changes=tuple(changes), note=None)
+
+
+def get_declared_value(proxy: Proxy, subject: str) -> str:
+    """Return what the inventory declares for a `Setting.subject`, or "". A URL includes the credentials."""
+    if subject == "username":
+        return proxy.username or ""
+    if subject == "password":
+        return proxy_url.password(proxy)
+    urls = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp, "any": proxy.https or proxy.http}
+    return proxy_url.with_login(proxy, urls.get(subject))
+
+
+def is_same_address(first: str, second: str) -> bool:
+    return len({unquote(address).removeprefix("http://").rstrip("/") for address in (first, second)}) == 1
+
+
+def format_location(path: str, lines: Iterable[int]) -> str:
+    """Return a text such as `/etc/environment:2,3`."""
+    return f"{path}:{','.join(map(str, sorted(set(lines))))}".rstrip(":")
+
+
+def _is_managed(cluster: Cluster, host: Host, file: CandidateFile) -> bool:
+    # Another start-up file may source mesosctl's own.
+    return file.path not in OUR_FILES and KINDS[file.kinds[0]].switch in list_searched_tools(cluster, host)
+
+
+def _disable_setting(file: CandidateFile, override: Override) -> Change:
+    setting = override.setting
+    start, end = setting.key_span
+    match setting.remedy:
+        case Remedy.RENAME:
+            # A variable's name cannot have hyphens, and git's keys cannot have underscores.
+            is_variable = "_" in file.text[start:end]
+            span, text = (end, end), _SUFFIX.replace("-", "_") if is_variable else _SUFFIX
+        case Remedy.COMMENT:
+            span, text = (start, start), _COMMENT
+        case Remedy.EMPTY:
+            span, text = setting.value_span, setting.template.format("")
+        case Remedy.REPLACE:
+            url = override.declared.replace("%", "%%") if file.kinds[0] == "systemd" else override.declared
+            span, text = setting.value_span, setting.template.format(url)
+
+    action = Action.REPLACE if setting.remedy is Remedy.REPLACE else Action.DISABLE
+    return Change(action=action, line=override.line, span=span, text=text)
+
+
+def _restore_value(file: CandidateFile, setting: Setting, value: ReplacedValue) -> Change:
+    line = _find_line(file.text, setting.key_span[0])
+    return Change(action=Action.RESTORE, line=line, span=setting.value_span, text=value.original)
+
+
+def _match_noted_values(file: CandidateFile) -> dict[Setting, ReplacedValue]:
+    """Return the settings that still have the value that mesosctl wrote. Of equal ones, the nearest line is taken."""
+    if not file.note:
+        return {}
+
+    settings = list(KINDS[file.kinds[0]].find_settings(file.text))
+    matched: dict[Setting, ReplacedValue] = {}
+    for value in file.note.values:
+        distances = {
+            setting: abs(_find_line(file.text, setting.key_span[0]) - value.line)
+            for setting in settings
+            if setting not in matched and _read_assignment(file, setting) == (value.key, value.written)
+        }
+        if distances:
+            matched[min(distances, key=distances.__getitem__)] = value
+    return matched
+
+
+def _read_assignment(file: CandidateFile, setting: Setting) -> tuple[str, str]:
+    """Return a setting's key and value as they are written in the file."""
+    return file.text[slice(*setting.key_span)], file.text[slice(*setting.value_span)]
+
+
+def _find_line(text: str, offset: int) -> int:
+    return text.count("\n", 0, offset) + 1

@@ -1,0 +1,95 @@
+"""Finds the assignments of proxy variables that a shell makes when it reads a start-up file.
+
+Assignments in functions, aliases, subshells and here-documents do not count, nor do those for a single command.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from mesosctl.tasks.proxy_overrides.syntax import VARIABLE, Remedy, Setting, extract_scheme
+
+_TOKEN = re.compile(
+    r"""
+    \#[^\n]* | \\\n | <<-?[ ]*["'\\]?(?P<delimiter>\w+).*?\n\t*(?P=delimiter)$
+    | (?P<operator> \([ ]*\) | [\n;&|()] )
+    | (?P<word> (?: "(?:[^"\\]|\\.)*" | '[^']*' | `[^`]*` | \$\((?:[^()]|\([^()]*\))*\) | \$\{[^}]*\}
+        | \\[^\n] | [^\s;&|()<"'`\\] )+ )
+    """,
+    re.VERBOSE | re.DOTALL | re.MULTILINE,
+)
+_ASSIGNMENT = re.compile(r"(\w+|\w*\{[\w,]+\}\w*)=(.*)", re.DOTALL)
+_KEYWORDS = ("if", "then", "elif", "else", "do", "while", "until", "!")
+_DECLARATIONS = ("export", "declare", "typeset", "readonly")
+
+
+def find_in_shell(text: str, remedy: Remedy) -> Iterator[Setting]:
+    """Yield the assignments, except those that only pass on another proxy variable."""
+    variables: dict[str, str] = {}
+    for words in _list_commands(text):
+        assignments = [_ASSIGNMENT.fullmatch(text, *word.span()) for word in words]
+        if words[0][0] not in _DECLARATIONS and not all(assignments):
+            continue
+
+        for match in filter(None, assignments):
+            value = _expand_word(match[2], variables)
+            names = _expand_braces(match[1])
+            if not all(re.fullmatch(VARIABLE, name) for name in names):
+                variables[match[1]] = value
+            elif not re.search(rf"\$\{{?(?:{VARIABLE})\b", value):
+                yield Setting(
+                    subject=extract_scheme(names[0]) if len(names) == 1 else "any",
+                    value=value,
+                    key_span=match.span(1),
+                    value_span=match.span(2),
+                    remedy=remedy,
+                    template='"{}"',
+                )
+
+
+def find_in_login_shell(text: str) -> Iterator[Setting]:
+    """Yield the assignments in a profile. If it reads /etc/profile.d itself, only those after that loop count."""
+    loop = re.search(r"(?m)^[ \t]*for .*/etc/profile\.d", text)
+    start = loop.end() if loop else 0
+    return (setting for setting in find_in_shell(text, Remedy.RENAME) if setting.key_span[0] >= start)
+
+
+def _list_commands(text: str) -> Iterator[list[re.Match[str]]]:
+    """Yield the words of each simple command outside functions and subshells."""
+    words: list[re.Match[str]] = []
+    open_braces: list[bool] = []  # whether each is a function's
+    subshells = 0
+    begins_function = False
+
+    for token in _TOKEN.finditer(f"{text}\n"):
+        word, operator = token["word"], token["operator"]
+        if word == "{" and (not words or words[0][0] == "function"):
+            open_braces.append(begins_function or bool(words))
+            words, begins_function = [], False
+        elif word == "}" and not words:
+            del open_braces[-1:]
+        elif word and (words or word not in _KEYWORDS):
+            words.append(token)
+        elif operator:
+            if words:
+                begins_function = len(operator) > 1 or words[0][0] == "function"
+                if not (subshells or any(open_braces)):
+                    yield words
+            # A pattern of `case` has only the closing parenthesis.
+            subshells = max(0, subshells + operator.count("(") - operator.count(")"))
+            words = []
+
+
+def _expand_word(word: str, variables: dict[str, str]) -> str:
+    """Return a word without quotes, and with the values of the known variables."""
+    expanded = re.sub(r"\$(\w+)|\$\{(\w+)\}", lambda match: variables.get(match[1] or match[2], match[0]), word)
+    return re.sub(r"""["'\\]""", "", expanded)
+
+
+def _expand_braces(name: str) -> list[str]:
+    """Return the names that bash makes of one such as `{http,https}_proxy`."""
+    if "{" not in name:
+        return [name]
+    prefix, choices, suffix = re.split(r"[{}]", name)
+    return [prefix + choice + suffix for choice in choices.split(",")]

@@ -1,0 +1,271 @@
+"""Older proxy settings are found, disabled and restored by the hosts' real shell programs, below a temporary folder."""
+
+import os
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.engine.scripts import TELL
+from mesosctl.facts import make_typical_facts
+from mesosctl.facts import proxy_overrides as override_facts
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.proxy import proxy_overrides
+from mesosctl.inspection.proxy.proxy_overrides import Fixer
+from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
+from mesosctl.model.proxy import ProxyTools
+from mesosctl.model.report import HostReport, Report, Status
+from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
+from mesosctl.resources.program import STATE_DIR, Mode, compile_program
+from mesosctl.resources.reader import ResultReader
+from mesosctl.tasks.docker import registries
+from mesosctl.tasks.proxy import maven_settings
+from mesosctl.tasks.proxy_overrides import commands
+
+OLD = "http://joe:s3@c/ret@old:3000/"
+NEW = "http://anna:p%40ss@new:3128/"
+UNIT = "/etc/systemd/system/docker.service"
+DAEMON_JSON = "/etc/docker/daemon.json"
+END = "# END mesosctl proxy\n"
+HOST = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
+
+
+def behind(server, **tools):
+    url = ProxyUrl("http", server, 3128) if server else None
+    proxy = Proxy(http=url, https=url, username="anna", password=Secret("env:P", "p@ss"), tools=ProxyTools(**tools))
+    return Cluster(name="c", path=Path("inventory.yaml"), state_dir=Path("state"), hosts=(HOST,), proxy=proxy)
+
+
+CLUSTER, NO_PROXY = behind("new"), behind("")
+
+
+def run_shell(program, read_line):
+    done = subprocess.run(["sh"], input=program, text=True, capture_output=True, check=False)
+    assert done.stderr == ""
+    for line in done.stdout.splitlines():
+        read_line(line)
+
+
+class Tree:
+    """A folder that stands for a host's root."""
+
+    def __init__(self, root):
+        self.root = root
+
+    def write(self, path, text):
+        file = self.root / path[1:]
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(os.fsencode(text))
+        return file
+
+    def search(self, cluster):
+        answer = PrintedValues("-")
+        run_shell(f"n=-\n{TELL}{proxy_overrides.build_program(cluster, HOST, str(self.root))}", answer.add_line)
+        return answer
+
+    def find(self, cluster=CLUSTER):
+        return proxy_overrides.parse_findings(cluster, HOST, self.search(cluster))
+
+    def gather(self, cluster=CLUSTER, *, may_disable=True):
+        found = replace(override_facts.read(self.search(cluster)), may_disable=may_disable)
+        return replace(make_typical_facts("debian"), init="script", proxy_overrides=found)
+
+    def plan(self, cluster=CLUSTER, **options):
+        return commands.build_edit_commands(cluster, HOST, self.gather(cluster, **options))
+
+    def run(self, resources, *, revert=False):
+        program = compile_program(resources, Mode(write=True, revert=revert), nonce="-", step_timeout=9)
+        program = program.replace("file=/", f"file={self.root}/").replace(f"S={STATE_DIR}", f"S={self.root}{STATE_DIR}")
+        reader = ResultReader(resources, "-", mask=str)
+        run_shell(f"sync() {{ :; }}\n{program}", reader.read_line)
+        return [result.status for result in reader.results.values()]
+
+    def apply(self, cluster=CLUSTER, **options):
+        assert set(self.run(self.plan(cluster, **options))) == {Status.CHANGED}
+
+
+@pytest.fixture
+def tree(tmp_path):
+    return Tree(tmp_path)
+
+
+PLACEHOLDERS = {
+    "OLD": (OLD, OLD),
+    "<->": ("", "-disabled-by-mesosctl"),
+    "<_>": ("", "_disabled_by_mesosctl"),
+    "<#>": ("", "# disabled by mesosctl: "),
+    "<new>": (OLD, NEW),
+    "<new%>": (OLD, NEW.replace("%", "%%")),
+    "<empty>": (OLD, ""),
+}
+"""What each placeholder stands for before and after the edit."""
+
+
+@pytest.mark.parametrize(
+    ("path", "template"),
+    [
+        ("/etc/apt/apt.conf", 'A "1"; Acquire::http::Proxy<-> "OLD"; Acquire::http::Proxy::a "OLD"; // \udce9\r\n'),
+        ("/etc/apt/apt.conf.d/proxy.conf", 'Acquire {\n https { Proxy<-> "DIRECT"; Proxy { a "OLD"; }; };\n};'),
+        ("/etc/apt/apt.conf.d/30auto", 'Acquire::http::Proxy "OLD"; Acquire::http::Proxy-Auto-Detect<-> "/bin/x";'),
+        ("/etc/dnf/dnf.conf", f"[main]\nproxy=OLD\n{END}<#>proxy=OLD\n[vendor]\nproxy=OLD\n"),
+        ("/root/.gitconfig", '[http] proxy<-> = "OLD" ; why\n[http "https://a/"]\n\tproxy = OLD\n'),
+        ("/etc/gitconfig", f"[core]\ngitProxy<-> = old\ngitProxy = x for a\n{END}[http]\nproxy<-> =\n"),
+        ("/root/.wgetrc", f"<#>proxy_password = s3\nhttp_proxy = OLD\n{END}<#>http_proxy = OLD\n<#>use_proxy=off"),
+        ("/root/.curlrc", 'silent\nproxy = "<new>"\nnoproxy = a\n'),
+        ("/etc/environment", 'PATH="/bin"\nhttp_proxy="<new>"\nexport HTTPS_PROXY=<new> # why\nno_proxy=a\n\n'),
+        ("/etc/systemd/system.conf", '[Manager]\nDefaultEnvironment=A=1 "http_proxy=<new%>"\n'),
+        ("/etc/profile", "http_proxy=OLD\nfor i in /etc/profile.d/*; do :; done\nexport A=1 http_proxy<_>='OLD' B=2"),
+        ("/etc/profile.d/zz.sh", "P=OLD\nif true; then export {http,https}_proxy<_>=$P; fi # it's old\n"),
+        ("/root/.bashrc", 'f() { :; }\ncase $- in *i*) HTTPS_PROXY="<new>"; export HTTPS_PROXY ;; esac\n'),
+        (f"{UNIT}.d/proxy.conf", '[Service]\nEnvironment="A=1" \\\n "HTTPS_PROXY<_>=OLD" NO_PROXY=a\n'),
+        (UNIT, "[Service]\nEnvironment=HTTP_PROXY=OLD\nExecStart=/bin/dockerd --http-proxy=<empty> -D\n"),
+        ("/etc/default/docker", 'HTTP_PROXY<_>=OLD\nexport HTTP_PROXY=OLD\nOPTS="-D --https-proxy=<empty>"\n'),
+        (DAEMON_JSON, '{"debug": true, "proxies": {"https-proxy": "<empty>", "no-proxy": "a"}}'),
+    ],
+)
+def test_only_the_assignment_changes_and_is_restored(tree, path, template):
+    before = after = template
+    for placeholder, (old, new) in PLACEHOLDERS.items():
+        before, after = before.replace(placeholder, old), after.replace(placeholder, new)
+    file = tree.write(path, before)
+
+    [finding] = tree.find()
+    assert (finding.override.path, finding.fixer) == (path, Fixer.PROXY_SET)
+    assert "s3" not in str(finding)
+
+    tree.apply()
+    assert file.read_bytes() == os.fsencode(after)
+    assert (tree.plan(), tree.find()) == ([], [])
+
+    tree.apply(NO_PROXY)
+    assert file.read_bytes() == os.fsencode(before)
+    assert not (tree.root / commands.NOTES[1:]).exists()
+    assert (tree.root / STATE_DIR[1:] / "manifest").read_text() == ""
+
+
+@pytest.mark.parametrize(
+    ("path", "text"),
+    [
+        ("/etc/apt/apt.conf", f'Acquire::http::Proxy "{NEW}";\n// Acquire::https::Proxy "{OLD}";'),
+        ("/etc/apt/apt.conf", f'/* Acquire::http::Proxy "{OLD}"; */\nAcquire::ftp::Proxy "{OLD}";'),
+        ("/etc/apt/apt.conf.d/99proxy.bak", f'Acquire::http::Proxy "{OLD}";'),
+        ("/etc/gitconfig", f"[http]\nproxy = {OLD}\n"),
+        (DAEMON_JSON, '{"userland-proxy": false}'),
+        (DAEMON_JSON, '{"proxies": '),
+        (f"{UNIT}.d/10-proxy.conf", f"Environment=HTTP_PROXY={OLD}"),
+        ("/etc/profile.d/00.sh", f"export http_proxy={OLD}"),
+        ("/root/.bashrc", f"# http_proxy={OLD}\nexport HTTP_PROXY=$http_proxy\nalias old='http_proxy={OLD} curl'"),
+        ("/root/.bashrc", f"on()\n{{\nexport http_proxy={OLD}\n}}\nfunction b {{ http_proxy={OLD}; }}"),
+        ("/root/.bashrc", f"http_proxy={OLD} curl a\n(http_proxy={OLD}; a)\ncat <<END\nhttp_proxy={OLD}\nEND\n"),
+    ],
+)
+def test_a_setting_that_loses_or_agrees_is_left_alone(tree, path, text):
+    tree.write(path, text)
+    assert (tree.plan(), tree.find()) == ([], [])
+
+
+def test_included_files_are_edited_once_and_named_with_their_lines(tree):
+    tree.write("/root/.gitconfig", "[include]\n\tpath = ~/company\n\tpath = .gitconfig\n")
+    tree.write("/root/company", f"[http]\nproxy = {OLD}\n")
+    tree.write("/etc/profile.d/zz.sh", '[ -f /opt/proxy ] && . "/opt/proxy"\n')
+    tree.write("/opt/proxy", f"http_proxy={OLD}\n\nhttps_proxy={OLD}\n")
+    tree.write(UNIT, "EnvironmentFile=-/etc/environment\n")
+    tree.write("/etc/environment", f"HTTP_PROXY={OLD}\n")
+
+    planned = {command.purpose.subject: command.notify for command in tree.plan()}
+    assert planned == {"/etc/environment:1": ("docker",), "/opt/proxy:1,3": (), "/root/company:2": ()}
+    assert tree.plan(behind("new", profile=False, git=False)) == []
+
+
+def test_a_replaced_value_follows_the_proxy_and_the_owners_edits_survive(tree):
+    file = tree.write("/srv/environment", f"http_proxy={OLD}\nhttps_proxy={OLD}\n")
+    file.chmod(0o640)
+    tree.write("/etc/hosts", "").with_name("environment").symlink_to(file)
+    assert tree.plan(may_disable=False) == []
+    tree.apply()
+
+    file.write_text(f"A=1\nhttp_proxy={NEW}\nhttps_proxy=http://own:1\n")
+    tree.apply(behind("next"), may_disable=False)
+    assert file.read_text() == f"A=1\nhttp_proxy={NEW.replace('new', 'next')}\nhttps_proxy=http://own:1\n"
+
+    tree.apply(behind("next", profile=False))
+    assert file.read_text() == f"A=1\nhttp_proxy={OLD}\nhttps_proxy=http://own:1\n"
+    assert file.stat().st_mode & 0o777 == 0o640
+
+
+@pytest.mark.parametrize("step", ['destination "$file"', 'write_note "$final_note"'])
+def test_an_interrupted_edit_keeps_the_original(tree, step):
+    file = tree.write("/etc/environment", f"http_proxy={OLD}\n")
+    tree.apply()
+    [command] = tree.plan(behind("next"))
+    assert tree.run([replace(command, apply=command.apply.replace(step, "exit 1"))]) == [Status.FAILED]
+    tree.apply(NO_PROXY)
+    assert file.read_text() == f"http_proxy={OLD}\n"
+
+
+def test_a_file_that_changed_or_vanished_is_not_overwritten(tree):
+    tree.write("/etc/environment", f"http_proxy={OLD}\n")
+    planned = tree.plan()
+    file = tree.write("/etc/environment", "http_proxy=http://own:1\n")
+    assert tree.run(planned) == [Status.FAILED]
+    assert file.read_text() == "http_proxy=http://own:1\n"
+
+    tree.apply()
+    file.unlink()
+    tree.apply(NO_PROXY)
+    assert (file.exists(), tree.plan(NO_PROXY)) == (False, [])
+
+
+def test_daemon_json_gets_mirrors_in_the_same_run_and_is_restored_by_reset(tree):
+    file = tree.write(DAEMON_JSON, f'{{"proxies": {{"http-proxy": "{OLD}"}}}}')
+    cluster = replace(CLUSTER, docker=replace(CLUSTER.docker, mirrors=("https://mirror",)))
+    facts = tree.gather()
+    facts = replace(facts, docker_engine=replace(facts.docker_engine, settings=file.read_text()))
+
+    def list_mirror_commands(facts):
+        [command] = registries.build_mirror_resources(cluster, HOST, facts)
+        scripts = {
+            name: getattr(command, name)
+            .replace("config=/", f"config={tree.root}/")
+            .replace("daemon_pid() {", "daemon_pid() { return 1")
+            for name in ("check", "apply", "revert")
+        }
+        return [replace(command, **scripts)]
+
+    assert tree.run([*tree.plan(), *list_mirror_commands(facts)]) == [Status.CHANGED] * 2
+    assert (OLD in file.read_text(), "mirror" in file.read_text()) == (False, True)
+
+    engine = replace(facts.docker_engine, settings=file.read_text(), own_mirrors=cluster.docker.mirrors)
+    facts = replace(tree.gather(), docker_engine=engine)
+    tree.run([*commands.build_reset_commands(cluster, facts), *list_mirror_commands(facts)], revert=True)
+    assert (OLD in file.read_text(), "mirror" in file.read_text()) == (True, False)
+
+
+def test_an_unmanaged_file_fails_the_host_but_another_users_file_does_not(tree):
+    cluster = replace(CLUSTER, unmanaged_files=(DAEMON_JSON,), proxy=replace(CLUSTER.proxy, users=("root", "daemon")))
+    report = Report(run_id="1", cluster="c", action="proxy set", hosts={"h1": HostReport(host="h1")})
+
+    tree.write(str(Path("~daemon/.gitconfig").expanduser()), f"[http]\nproxy = {OLD}\n")
+    [finding] = tree.find(cluster)
+    fail_overridden_hosts(report, {"h1": [finding]})
+    assert not report.failures
+
+    tree.write(DAEMON_JSON, f'{{"proxies": {{"http-proxy": "{OLD}"}}}}')
+    fail_overridden_hosts(report, {"h1": tree.find(cluster)})
+    assert f"{DAEMON_JSON}:1, because `unmanaged_files`" in report.failures["h1"].fix
+    assert tree.plan(cluster) == []
+
+
+def test_maven_settings_in_gbk_are_searched_and_merged(tree):
+    ours = "<proxy><id>mesosctl-http</id></proxy>"
+    proxies = f"<proxies><proxy><id>代理</id><host>old</host></proxy>{ours}</proxies>"
+    text = os.fsdecode(f'<?xml version="1.0" encoding="GBK"?><settings>{proxies}</settings>'.encode("gbk"))
+    tree.write("/root/.m2/settings.xml", text)
+    assert tree.find()[0].override.message.endswith("for Maven: it sets old:8080")
+
+    merged = maven_settings.merge(text, ours)
+    assert 'encoding="UTF-8"' in merged
+    assert "代理" in merged
+    tree.write("/root/.m2/settings.xml", merged)
+    assert tree.find() == []
