@@ -209,8 +209,6 @@ class Capability(Enum):
     """DNS names and virtual IP addresses for tasks."""
     TRASH = auto()
     """Agents keep destroyed persistent volumes for a while, so that they can be restored."""
-    FORWARD_TO_AGENTS = auto()
-    """Masters forward requests to agents, so that Marathon need not reach the agents itself to get logs."""
     DOCKER_EXEC = auto()
     """Agents run commands in Docker tasks, so that `app exec` needs no SSH."""
     DOCKER_RESTART = auto()

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 
 from mesosctl.model import Cluster, DeclaredCluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import KeyPath
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
@@ -41,13 +40,21 @@ class Port:
     path: KeyPath
     """The inventory key that sets the port."""
     program: str
-    """The service that listens on the port."""
+    """The service that listens on the port, or "" for the tasks' ports."""
     callers: frozenset[Role] = frozenset()
     """The roles of the hosts that connect to the port."""
     for_users: bool = False
     """Whether machines outside the cluster connect to the port too."""
     last: int = 0
     """For a range, its last port. The first is `number`."""
+
+    @property
+    def checked_callers(self) -> frozenset[Role]:
+        """The callers whose connections are checked one by one.
+
+        Agents are left out for the tasks' ports, because that would take a check for every pair of agents.
+        """
+        return self.callers if self.program else self.callers - {Role.AGENT}
 
     @property
     def span(self) -> str:
@@ -75,15 +82,14 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
             )
         case Role.AGENT:
             path = ("mesos", "agent", "port")
-            # Marathon fetches logs directly from the agents, unless the masters can forward such requests.
-            log_readers = set() if cluster.can(Capability.FORWARD_TO_AGENTS) else {Role.MARATHON}
+            # Marathon connects to an agent to tell a hanging task from an unreachable host, and may fetch logs there.
             return (
                 Port(
                     cluster.mesos.agent.port,
                     "the agent",
                     path=path,
                     program="mesos-agent",
-                    callers=_MONITORING | {Role.MASTER} | log_readers,
+                    callers=_MONITORING | {Role.MASTER, Role.MARATHON},
                     for_users=True,
                 ),
             )
@@ -199,6 +205,9 @@ def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
     offered = [value for name, value in resources.items() if name.partition("(")[0] == "ports"] or [TASK_PORTS]
     path = ("mesos", "agent", "resources", "ports")
     callers = frozenset({Role.MARATHON, Role.INGRESS})
+    if cluster.with_role(Role.NAMES):
+        # Each agent forwards the connections to an app's VIP to the app's tasks on other agents.
+        callers |= {Role.AGENT}
     for first, last in re.findall(r"(\d+) *- *(\d+)", " ".join(offered)):
         yield Port(int(first), "the tasks", path=path, program="", callers=callers, for_users=True, last=int(last))
 
@@ -228,8 +237,11 @@ def _list_ports_called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tup
     """Return (host, port) for each port in the cluster that hosts with these roles connect to.
 
     The result is cached for each set of roles, so all agents share one list. That list stays short even in a large
-    cluster, because agents do not connect to each other.
+    cluster, because it leaves out the connections between agents.
     """
     return tuple(
-        (host, port) for host in cluster.hosts for port in list_incoming_ports(cluster, host) if port.callers & roles
+        (host, port)
+        for host in cluster.hosts
+        for port in list_incoming_ports(cluster, host)
+        if port.checked_callers & roles
     )

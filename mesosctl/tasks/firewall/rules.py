@@ -50,9 +50,16 @@ def _list_hosts_with_roles(cluster: Cluster, roles: frozenset[Role]) -> tuple[Ho
     return tuple(host for host in cluster.hosts if host.roles & roles)
 
 
-def _list_callers(cluster: Cluster, host: Host, port: Port) -> list[Host]:
-    """Return the other hosts that connect to this port of the host."""
-    return [other for other in _list_hosts_with_roles(cluster, port.callers) if other.name != host.name]
+@once_per_cluster
+def _list_addresses_of_roles(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[str, str], ...]:
+    """Return (host name, source address) for the hosts with any of these roles."""
+    hosts = _list_hosts_with_roles(cluster, roles)
+    return tuple((host.name, address) for host in hosts for address in list_source_addresses(cluster, host))
+
+
+def list_caller_addresses(cluster: Cluster, host: Host, port: Port) -> list[str]:
+    """Return the addresses from which other hosts connect to this port of the host."""
+    return [address for name, address in _list_addresses_of_roles(cluster, port.callers) if name != host.name]
 
 
 def build_fact_variables(cluster: Cluster) -> dict[str, str]:
@@ -66,7 +73,7 @@ def list_unresolved_callers(cluster: Cluster, host: Host) -> list[str]:
     If mesosctl could not resolve a host's name, the host's `ip` holds that name. Such a caller cannot get a rule,
     because firewalls do not accept host names.
     """
-    roles = frozenset(role for port in ports.list_incoming_ports(cluster, host) for role in port.callers)
+    roles = frozenset(role for port in ports.list_incoming_ports(cluster, host) for role in port.checked_callers)
     return [
         other.ip
         for other in _list_hosts_with_roles(cluster, roles)
@@ -98,9 +105,7 @@ def list_needed_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Firewa
     rules: list[FirewallRule] = []
     own_zones = find_host_zones(host, facts)
     for port in ports.list_incoming_ports(cluster, host):
-        caller_addresses = [
-            address for other in _list_callers(cluster, host, port) for address in list_source_addresses(cluster, other)
-        ]
+        caller_addresses = list_caller_addresses(cluster, host, port)
         public = is_public(cluster, host, port)
         if firewall.ufw:
             rules += _build_ufw_rules(port, caller_addresses, firewall, public=public)
@@ -131,7 +136,8 @@ def _build_firewalld_rules(
     """
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
-    for source in caller_addresses:
+    are_callers_admitted = public and not any(zone.sources for zone in firewall.zones)
+    for source in () if are_callers_admitted else caller_addresses:
         openings += [
             (zone, source)
             for zone in _find_zones_for_source(source, firewall.zones, own_zones)

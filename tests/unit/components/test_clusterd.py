@@ -142,9 +142,9 @@ def test_the_agents_unit_creates_its_control_group(tmp_path: Path, lines: list[s
     assert [line.split()[-1].strip('"') for line in files.splitlines() if line.startswith("ExecStartPre")] == groups
 
 
-def test_marathon_may_reach_the_agents_only_where_it_reads_logs_from_them(tmp_path: Path) -> None:
+def test_marathon_may_reach_the_agents_with_any_distribution(tmp_path: Path) -> None:
     assert Role.MARATHON in ports.list_role_ports(loaded(tmp_path, MIRRORED), Role.AGENT)[0].callers
-    assert Role.MARATHON not in ports.list_role_ports(loaded(tmp_path), Role.AGENT)[0].callers
+    assert Role.MARATHON in ports.list_role_ports(loaded(tmp_path), Role.AGENT)[0].callers
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,8 @@ def missing(*lines: str, host: str = "m1", text: str = INVENTORY) -> list[Firewa
 
 
 def test_the_documented_table_has_every_port() -> None:
-    cluster = cluster_of(f"name: c\nhosts:\n  h: {{roles: [{', '.join(LISTED_ROLES)}], zookeeper_id: 1}}\n")
+    hosts = f"hosts:\n  h: {{roles: [{', '.join(LISTED_ROLES)}], zookeeper_id: 1}}\n"
+    cluster = cluster_of(hosts + "name: c\nnames: {enabled: true}\n")
     rows = [
         f"| {port.span} | {port.what} | `{'.'.join(map(str, port.path))}` | "
         f"{', '.join(role for role in Role if role in port.callers)} | {'yes' if port.for_users else 'no'} |"
@@ -72,6 +73,15 @@ def test_the_documented_table_has_every_port() -> None:
     ]
     page = (Path(__file__).parents[3] / "docs/networks.md").read_text()
     assert re.findall(r"^\| \d.*", page, re.MULTILINE) == rows
+
+
+def test_agents_are_admitted_to_each_others_tasks_without_a_probe_for_each_pair() -> None:
+    text = INVENTORY + "  a2: {address: 10.0.0.4, roles: [agent]}\nnames: {enabled: true}\n"
+    needed = missing(*FIREWALLD, "firewalld internal", "firewalld   sources: 10.0.0.0/24", host="a1", text=text)
+    assert FirewallRule("runtime", "internal", "31000-32000", "10.0.0.4") in needed
+
+    cluster = cluster_of(text)
+    assert {other.name for other, _ in ports.list_outgoing_connections(cluster, cluster.host("a2"))} == {"m1", "m2"}
 
 
 def test_init_manages_the_firewall_and_existing_inventories_do_not() -> None:
