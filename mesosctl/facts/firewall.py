@@ -1,4 +1,4 @@
-"""Facts about a host's firewall, firewalld or ufw: whether it is active, and which TCP ports it opens to whom.
+"""Facts about a host's firewall: whether it is active, and which TCP ports it opens to whom.
 
 `facts/firewall.sh` collects them on the host, and `mesosctl.engine.gather` calls `read` to parse its output.
 """
@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import field
 from typing import NamedTuple
 
@@ -84,6 +84,10 @@ class FirewallFacts:
     ufw: bool = False
     """Whether ufw is active."""
     ufw_ipv6: bool = False
+    iptables: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The lines of the table `filter`, by program, such as `ip6tables`. Collected only for `mesosctl check`."""
+    nftables: str = ""
+    """The ruleset as JSON, which is cut off if it is very long. Collected only for `mesosctl check`."""
 
     @property
     def active(self) -> str:
@@ -101,6 +105,9 @@ def read(answer: PrintedValues) -> FirewallFacts:
     zones, rich_rules = _parse_firewalld_zones(answer.all("firewalld"))
     ufw_rules = dict(_parse_ufw_rules(answer.all("ufw_rule")))
     records = (line.split() for line in answer.all("firewall_added"))
+    iptables: dict[str, list[str]] = {}
+    for program, line in answer.pairs("iptables"):
+        iptables.setdefault(program, []).append(line)
 
     return FirewallFacts(
         added=tuple(dict.fromkeys(FirewallRule(*words) for words in records if len(words) == 4)),
@@ -113,6 +120,8 @@ def read(answer: PrintedValues) -> FirewallFacts:
         firewalld_error=answer.first("firewalld_error"),
         ufw=bool(answer.first("ufw")),
         ufw_ipv6=bool(answer.first("ufw_ipv6")),
+        iptables=iptables,
+        nftables=answer.first("nftables"),
     )
 
 

@@ -1,5 +1,6 @@
-# Facts about firewalld and ufw; read by firewall.py. See host.sh for tell and note.
+# Facts about firewalld, ufw and plain rules; read by firewall.py. See host.sh for tell and note.
 # The head of the program sets firewall (1: mesosctl manages it).
+report_devices() { ip -o address show 2>/dev/null | sed "s/^[0-9]*: \([^ ]*\) *[^ ]* \([^ \/]*\).*/$n device \2 \1/"; }
 if [ -f "$S/firewall" ]; then
 	while read -r _line; do note firewall_added "$_line"; done <"$S/firewall"
 fi
@@ -19,7 +20,7 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 			[ ! -f /etc/firewalld/firewalld.conf ] || while IFS='= ' read -r _key _value; do
 				[ "$_key" != DefaultZone ] || note firewalld_default "$_value"
 			done </etc/firewalld/firewalld.conf
-			ip -o address show 2>/dev/null | sed "s/^[0-9]*: \([^ ]*\) *[^ ]* \([^ \/]*\).*/$n device \2 \1/"
+			[ "$deep" = 1 ] || report_devices
 			;;
 		127 | 252) ;; # not installed, not running
 		*) note firewalld_error "status $?: ${_out##*"$nl"}" ;;
@@ -34,4 +35,20 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 		sed -n "s/^### tuple ### /$n ufw_rule /p; s/^IPV6=[\"']*[Yy][Ee][Ss].*/$n ufw_ipv6 1/p" \
 			/etc/default/ufw /etc/ufw/user.rules /etc/ufw/user6.rules 2>/dev/null
 	fi
+fi
+if [ "$deep" = 1 ]; then
+	report_devices
+	for _name in ip ip6; do
+		_programs=${_name}tables
+		# The kernel also applies legacy rules, which the nftables variant of iptables does not list.
+		if grep -qsx filter "/proc/net/${_name}_tables_names" && "${_name}tables" -V 2>/dev/null | grep -q nf_tables; then
+			_programs="$_programs ${_name}tables-legacy"
+		fi
+		for _program in $_programs; do
+			# Asking for one table would load its kernel module.
+			timeout 10 "$_program-save" 2>/dev/null | sed -n "/^\*filter/,/^COMMIT/s/^/$n iptables $_program /p"
+		done
+	done
+	# Block lists can be huge. A listing that is cut off counts as unknown.
+	! locate nft || tell nftables "$(timeout 10 nft --json list ruleset 2>/dev/null | head -c 500000)"
 fi

@@ -1,8 +1,6 @@
-"""Checks a host's own firewall (firewalld or ufw), for `mesosctl check`.
+"""Checks a host's own firewall: firewalld, ufw, or plain iptables or nftables rules.
 
-The firewall must let the cluster's traffic in, and should not open the cluster's internal ports to everybody. The
-functions get a `HostView`, which has one host's settings and the facts that the host has reported. A firewall is
-"managed" if the inventory tells mesosctl to add the rules.
+The firewall must let the cluster's traffic in, and should not open the cluster's internal ports to everybody.
 """
 
 from __future__ import annotations
@@ -10,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl.inspection.check import HostView
+from mesosctl.inspection.check.packet_filter.ports import find_filtered_ports
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import opening, rules
@@ -17,14 +16,39 @@ from mesosctl.tasks.firewall.exposure import ExposedPort, find_exposed_ports
 
 
 def check_firewall(view: HostView) -> Iterator[Problem]:
-    """Yield the results for one host. There is no OK result if the firewall exposes an internal port."""
-    exposed = [
-        _make_exposure_warning(view, exposure) for exposure in find_exposed_ports(view.cluster, view.host, view.facts)
-    ]
-    for result in _check_cluster_admitted(view):
-        if not exposed or result.severity is not Severity.OK:
-            yield result
-    yield from exposed
+    """Yield the results for one host. There is an OK result only if there is nothing else to report."""
+    results = [*_check_cluster_admitted(view), *_check_plain_rules(view)]
+    for exposure in find_exposed_ports(view.cluster, view.host, view.facts):
+        results.append(_make_exposure_warning(view, exposure))
+    yield from [result for result in results if result.severity is not Severity.OK] or results[:1]
+
+
+def _check_plain_rules(view: HostView) -> Iterator[Problem]:
+    """Warn of iptables or nftables rules that close a needed port. mesosctl never changes such rules."""
+    needed = _list_needed_ports(view)
+    filtered = find_filtered_ports(view, needed)
+    for chain, closed in filtered.closed.items():
+        yield view.warning(
+            "firewall",
+            f"{chain} blocks TCP ports that this host needs: {_format_ports(closed)}",
+            "accept these ports at the top of that chain, and save the rules, because mesosctl manages only firewalld "
+            "and ufw; to see who connects to each port: mesosctl explain docs/networks.md",
+        )
+
+    if filtered.is_uncertain:
+        message = "iptables or nftables rules may block some connections; this host needs the TCP ports"
+        yield view.ok("firewall", f"{message} {_format_ports(needed)}")
+    else:
+        yield view.ok("firewall", "neither firewalld nor ufw is active")
+
+
+def _list_needed_ports(view: HostView) -> list[ports.Port]:
+    """Return the ports that other hosts of the cluster, or its users, connect to."""
+    return [port for port in ports.list_incoming_ports(view.cluster, view.host) if port.callers or port.for_users]
+
+
+def _format_ports(listed: list[ports.Port]) -> str:
+    return ", ".join(f"{port.span} ({port.what})" for port in listed)
 
 
 def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
@@ -39,19 +63,15 @@ def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
 
 
 def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
-    """Check that the host's firewall lets the cluster's traffic in, either now or after `mesosctl bootstrap`."""
+    """Check that an active firewalld or ufw lets the cluster's traffic in, either now or after `mesosctl bootstrap`."""
     cluster, host, facts = view.cluster, view.host, view.facts
     active_firewall = facts.firewall.active
 
     if not active_firewall:
-        yield view.ok("firewall", "neither firewalld nor ufw is active")
-    elif not rules.is_managed(cluster):
-        # List the ports that other hosts of the cluster (`callers`) or users outside the cluster connect to.
-        needed = ", ".join(
-            f"{port.span} ({port.what})"
-            for port in ports.list_incoming_ports(cluster, host)
-            if port.callers or port.for_users
-        )
+        return
+
+    if not rules.is_managed(cluster):
+        needed = _format_ports(_list_needed_ports(view))
         yield view.warning(
             "firewall",
             f"{active_firewall} is active and not managed; this host needs the TCP ports {needed}",

@@ -202,11 +202,12 @@ IDS = (
     declare(
         IdKind.PREFLIGHT,
         "firewall",
-        meaning="If firewalld or ufw is active, it has the cluster's rules, or `bootstrap` will add them.",
+        meaning="If firewalld or ufw is active, it has the cluster's rules, or `bootstrap` will add them. "
+        "No plain iptables or nftables rule blocks a port that the host needs.",
         consequence="Closed ports keep the services from reaching each other. Ports that are open to everybody expose "
         "internal services.",
-        advice="Add `firewall: managed` to the inventory and run `mesosctl bootstrap`, or [open the "
-        "ports](../networks.md#firewalls) in the message yourself.",
+        advice="For firewalld or ufw, add `firewall: managed` to the inventory and run `mesosctl bootstrap`. "
+        "Otherwise [open the ports](../networks.md#firewalls) in the message yourself.",
     ),
     declare(
         IdKind.PREFLIGHT,
