@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.model.purpose import Brief, Purpose, Topic
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.proxy import (
@@ -46,8 +46,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a host's resources for the proxy: its CA, the edits of older settings, and every tool's files."""
     desired = [*ca.resources(cluster, host, facts), *build_edit_commands(cluster, host, facts)]
     for tool in TOOLS:
+        action, name = "configure the proxy for", tool.title or tool.switch
         purpose = Purpose(
-            Topic.SYSTEM, "configure the proxy for", "remove the proxy settings of", subject=tool.title or tool.switch
+            Topic.SYSTEM,
+            action,
+            "remove the proxy settings of",
+            subject=name,
+            brief=Brief(action, name),
+            covers_own_files=True,
         )
         desired += with_purpose(purpose, tool.resources(cluster, host, facts))
     return [*desired, *build_reset_commands(cluster, facts), *users.missing_user_notes(cluster, facts)]
