@@ -36,6 +36,7 @@ from mesosctl.tasks.proxy.tool import (
     find_assignments,
     list_shown_urls,
 )
+from mesosctl.tasks.proxy_overrides import former_drop_in
 from mesosctl.templates import render
 
 DROP_IN = "/etc/systemd/system/docker.service.d/http-proxy.conf"
@@ -46,9 +47,10 @@ DEBIAN_DEFAULTS = "/etc/default/docker"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return Docker's files with the proxy, and the restart that makes Docker read them."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.docker and host.has(Role.AGENT)
-    files = [_build_drop_in(cluster, facts, is_on=is_on), *_build_environment_blocks(cluster, facts, is_on=is_on)]
+    drop_in = _build_drop_in(cluster, facts, is_on=is_on)
+    files = [drop_in, *_build_environment_blocks(cluster, facts, is_on=is_on)]
 
-    desired: list[Resource] = []
+    desired = former_drop_in.resources(drop_in, facts)
     for file in files:
         desired += _postpone_restart_for_nodes(cluster, facts, file)
     desired = list(dict.fromkeys(desired))  # both files may have added the same note
@@ -62,7 +64,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return desired
 
 
-def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> Resource:
+def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> File | FileReverted:
     service = facts.docker_engine.service
     path = DROP_IN.replace("docker.service", f"{service}.service")
 

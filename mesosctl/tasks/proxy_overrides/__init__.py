@@ -4,6 +4,7 @@
     kinds.py                     says for each kind of file how it is parsed, and what happens to its settings
     edits.py                     computes the new text
     commands.py, commands.sh     write that text, and the note with which the edit is undone
+    former_drop_in.py            saves the rest of a Docker drop-in that has the name of ours
 
 This is not a part of `proxy/`, because `docker/` edits daemon.json too and must know what happens to that file.
 """

@@ -137,6 +137,13 @@ def plan_restoration(cluster: Cluster, file: CandidateFile) -> FileEdit:
     return FileEdit(file=file, changes=tuple(changes), note=None)
 
 
+def disable_all(file: CandidateFile) -> str:
+    """Return a file's text with all its proxies disabled, whatever their values."""
+    settings = KINDS[file.kinds[0]].find_settings(file.text)
+    overrides = (Override(setting=setting, line=0, declared="", is_ours=False) for setting in settings)
+    return FileEdit(file=file, changes=tuple(_disable_setting(file, found) for found in overrides), note=None).text
+
+
 def get_declared_value(proxy: Proxy, subject: str) -> str:
     """Return what the inventory declares for a `Setting.subject`, or "". A URL includes the credentials."""
     if subject == "username":

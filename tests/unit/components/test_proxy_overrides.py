@@ -19,9 +19,10 @@ from mesosctl.model.report import HostReport, Report, Status
 from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
+from mesosctl.resources.types import File
 from mesosctl.tasks.docker import registries
 from mesosctl.tasks.proxy import maven_settings
-from mesosctl.tasks.proxy_overrides import commands
+from mesosctl.tasks.proxy_overrides import commands, former_drop_in
 
 OLD = "http://joe:s3@c/ret@old:3000/"
 NEW = "http://anna:p%40ss@new:3128/"
@@ -255,6 +256,19 @@ def test_an_unmanaged_file_fails_the_host_but_another_users_file_does_not(tree):
     fail_overridden_hosts(report, {"h1": tree.find(cluster)})
     assert f"{DAEMON_JSON}:1, because `unmanaged_files`" in report.failures["h1"].fix
     assert tree.plan(cluster) == []
+
+
+def test_other_settings_in_a_drop_in_with_our_name_stay_in_effect():
+    ours, facts = File(path=f"{UNIT}.d/http-proxy.conf", content=""), make_typical_facts("debian")
+
+    def list_copies(others):
+        texts = {ours.path: f'# why\n[Service]\nEnvironment="HTTP_PROXY={OLD}" "NO_PROXY=a, b" {others}\n'}
+        return former_drop_in.resources(ours, replace(facts, proxy_files=replace(facts.proxy_files, docker=texts)))
+
+    assert list_copies("") == []
+    [copy] = list_copies("DOCKER_TMPDIR=/srv")
+    assert copy.path < ours.path
+    assert ("DOCKER_TMPDIR=/srv" in copy.content, "HTTP_PROXY=" in copy.content) == (True, False)
 
 
 def test_maven_settings_in_gbk_are_searched_and_merged(tree):
