@@ -162,7 +162,8 @@ class Keyring:
         """
         with self._lock:
             if identity.path not in self._files:
-                typed_passphrase = self._prompts.get_accepted_answer(Question(Purpose.PASSPHRASE, identity.path))
+                question = Question(Purpose.PASSPHRASE, identity.path)
+                typed_passphrase = self._prompts.get_accepted_answer(question, str(identity.path))
                 try:
                     self._files[identity.path] = _read_key(
                         identity.path, typed_passphrase or get_secret_value(identity.passphrase)

@@ -65,6 +65,7 @@ class LoginRefused(TransportError):
     """The key files that could not be tried, because their passphrase is missing or wrong."""
     password_prompt = ""
     """The question for the password in the server's own words, if the server has asked one."""
+    has_sent_password = False
     has_sent_code = False
     lacks_code = False
     """Whether the server has asked for a one-time code, and nobody has typed one."""
@@ -195,6 +196,7 @@ class LoginAttempt:
         refusal.encrypted_keys = encrypted_keys
         refusal.ran_out_of_attempts = ran_out_of_attempts
         refusal.password_prompt = answers.password_prompt
+        refusal.has_sent_password = answers.has_sent_password
         refusal.has_sent_code = answers.has_sent_code
         return refusal
 

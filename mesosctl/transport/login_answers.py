@@ -72,8 +72,8 @@ class LoginAnswers:
         self.is_interrupted = is_interrupted
         self._user_at_host = format_user_at_host(endpoint)
         self.password = typed_password or get_secret_value(endpoint.password)
-        accepted_password = prompts.get_accepted_answer(make_password_question(endpoint))
-        self._may_be_typo = bool(typed_password) and typed_password != accepted_password
+        accepted_password = prompts.get_accepted_answer(make_password_question(endpoint), self._user_at_host)
+        self._is_password_unproven = bool(typed_password) and typed_password != accepted_password
         self._has_turn = False
         self.begin_connection()
 
@@ -107,8 +107,8 @@ class LoginAnswers:
         """Return the account's password, unless the server has just refused it."""
         self.is_asked_for_password = True
         # A server that wants a password and a code asks for both again if either was wrong. A password that has not
-        # worked anywhere yet is the more likely mistake, so `prompted_login` asks for it again.
-        if self.has_sent_password and (self._may_be_typo or not self._was_code_sent_last):
+        # worked on this host yet is the more likely mistake, so `prompted_login` asks for it again.
+        if self.has_sent_password and (self._is_password_unproven or not self._was_code_sent_last):
             return None
 
         password = self.password

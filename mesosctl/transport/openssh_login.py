@@ -170,10 +170,10 @@ class OpenSshLogin:
                 prompt=f"Passphrase of {path} (Enter skips it)",
                 is_interrupted=attempt.answers.is_interrupted,
             )
-            return prompts.get_accepted_answer(question)
+            return prompts.get_accepted_answer(question, str(path))
         except UnusableKey:
             return from_inventory or None
-        return prompts.get_accepted_answer(question) or from_inventory or None
+        return prompts.get_accepted_answer(question, str(path)) or from_inventory or None
 
     def _explain_failure(self, *, has_given_up: bool) -> Exception:
         """Return the exception for a failed login. `has_given_up` is true if mesosctl has no answer to a prompt."""

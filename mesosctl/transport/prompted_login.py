@@ -15,17 +15,14 @@ from pathlib import Path
 from typing import TypeVar
 
 from mesosctl.transport.endpoint import SshEndpoint
-from mesosctl.transport.keyring import Keyring
+from mesosctl.transport.keyring import Keyring, get_secret_value
 from mesosctl.transport.login import LoginRefused
 from mesosctl.transport.login_answers import format_user_at_host, make_password_question
 from mesosctl.transport.prompts import IsInterrupted, Prompts, Purpose, Question, Reply
 
 Opened = TypeVar("Opened")
 
-TYPED_PASSWORD_FIX = (
-    "check the user and the password, and run this again. A host with a password of its own needs ssh.password in "
-    "its settings"
-)
+TYPED_PASSWORD_FIX = "check the user and the password, and run this again"
 
 
 def log_in(
@@ -42,7 +39,7 @@ def log_in(
     """
     user_at_host = format_user_at_host(endpoint)
     question = make_password_question(endpoint)
-    inventory_has_password = bool(endpoint.password and endpoint.password.value)
+    inventory_password = get_secret_value(endpoint.password)
     # If a server has accepted a login earlier in this command and now refuses, it is probably rebooting. Do not ask the
     # operator then, because a prompt would only stall the run.
     may_ask = user_at_host not in prompts.logged_in
@@ -72,13 +69,15 @@ def log_in(
         )
         return reply is Reply.ACCEPTED
 
-    # First try without asking: with the keys, and with a password that another host has accepted.
-    known_password = "" if inventory_has_password else prompts.get_accepted_answer(question, user_at_host)
+    # First try without asking: with the keys, and with the inventory's password or one that has worked before.
+    get_known_password = prompts.get_accepted_answer if inventory_password else prompts.get_likely_answer
+    known_password = get_known_password(question, user_at_host)
     if try_login(known_password):
+        prompts.record_success(question, user_at_host, known_password)
         return opened[0]
-    if known_password and may_ask:
-        # This host has refused the known password, so never send that password here again.
-        prompts.reject(question, user_at_host)
+    first_password = known_password or inventory_password
+    if first_password and refusals[0].has_sent_password and may_ask:
+        prompts.record_rejection(question, user_at_host, first_password)
 
     # Then ask for the passphrases of encrypted keys. Skip that if the operator typed a password at the start of the
     # command (`typed_ahead`), and the server accepts passwords.
@@ -88,10 +87,9 @@ def log_in(
             if try_unlock(key) and try_login(""):
                 return opened[0]
 
-    # Finally ask for a password, except in three cases: the inventory has a password, the server accepts no passwords,
-    # or the known password has just failed and we may not ask for another.
-    has_no_other_password = bool(known_password) and not may_ask
-    if inventory_has_password or not refusals[-1].accepts_password or has_no_other_password:
+    # Finally ask for a password, unless one has just failed and nobody can be asked for another.
+    has_no_other_password = (first_password and not may_ask) or (inventory_password and not prompts.terminal)
+    if has_no_other_password or not refusals[-1].accepts_password:
         raise refusals[-1]
 
     prompt = refusals[-1].password_prompt or f"Password of {user_at_host}"
@@ -103,6 +101,9 @@ def log_in(
         is_interrupted=is_interrupted,
         is_inconclusive=lambda: refusals[-1].has_sent_code,
     )
+    if reply is not Reply.ACCEPTED and inventory_password:
+        raise refusals[-1]
+
     match reply:
         case Reply.ACCEPTED:
             return opened[0]

@@ -1,11 +1,7 @@
 """Asks the operator for passwords and passphrases when a login needs them, once for all hosts and connections.
 
-Accounts may live in a directory such as LDAP, which locks an account after a few wrong passwords. A typo must therefore
-not be sent to many hosts. So a new answer is tried on only one host at a time, while the other hosts wait. Once a host
-has accepted the answer, the answer is tried on the other hosts. A host that rejects an answer is not sent that answer
-again.
-
-One-time codes are never shared or kept for reuse. `login_answers` asks for them.
+A directory such as LDAP locks an account after a few wrong passwords, so a new answer is tried on only one host while
+the others wait. The first accepted answer is shared with all hosts, and a host that rejects it gets its own prompt.
 """
 
 from __future__ import annotations
@@ -14,13 +10,14 @@ import copy
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
 from mesosctl.transport import TransportError
 
 MAX_ATTEMPTS = 3
-"""The most answers that are tried for one question, on all hosts together."""
+"""The most wrong answers that one host gets. Until an answer has worked, the limit is for all hosts together."""
 
 IsInterrupted = Callable[[], bool]
 Terminal = Callable[[str, IsInterrupted], str]
@@ -55,19 +52,45 @@ class Reply(Enum):
     """There was no answer to try, because the operator gave none or could not be asked."""
 
 
+@dataclass
+class _HostAnswers:
+    """What one host has accepted and rejected."""
+
+    accepted: str = ""
+    rejected: list[str] = field(default_factory=list)
+    is_skipped: bool = False
+    """Whether the operator has given up on this host."""
+
+
 class _Answers:
-    """The state of one question: its answers so far, and which hosts have accepted or rejected them."""
+    """The state of one question, for all hosts."""
 
     def __init__(self, untried: str) -> None:
         self.turn = threading.Lock()
         """The lock that lets only one host at a time try new answers."""
         self.untried = untried
         """An answer that is tried before the operator is asked."""
-        self.accepted = ""
-        self.attempts = 0
+        self.shared = ""
+        """The accepted answer that hosts try before the operator is asked for their own."""
+        self.accepted: set[str] = set()
+        self.failures = 0
         self.is_declined = False
-        """Whether the operator has left the prompt empty. The question is then not asked again."""
-        self.rejected_by: set[str] = set()
+        """Whether the operator has declined to give a shared answer. The question is then not asked again."""
+
+    @property
+    def has_common_answer(self) -> bool:
+        """Whether the other hosts have an answer to try, so that a prompt concerns only one host."""
+        return bool(self.shared or self.untried)
+
+    def has_attempts_left(self, host: _HostAnswers) -> bool:
+        return len(host.rejected) < MAX_ATTEMPTS and (bool(self.shared) or self.failures < MAX_ATTEMPTS)
+
+    def add_accepted(self, answer: str) -> None:
+        # A host's own password is not disclosed to other hosts. But if it was typed for two hosts, it is probably the
+        # usual one, and the first host was the exception.
+        if not self.has_common_answer or answer in self.accepted:
+            self.shared = answer
+        self.accepted.add(answer)
 
 
 class Prompts:
@@ -92,6 +115,7 @@ class Prompts:
         the command does not stall.
         """
         self._answers: dict[Question, _Answers] = {}
+        self._host_answers: dict[tuple[Purpose, str], _HostAnswers] = {}
 
     def without_questions(self) -> Prompts:
         """Return a copy that shares these answers, but never asks for more."""
@@ -99,14 +123,32 @@ class Prompts:
         quiet.terminal = None
         return quiet
 
-    def get_accepted_answer(self, question: Question, host: str = "") -> str:
-        """Return the answer that some host has accepted, or "" if there is none or `host` has rejected it."""
-        answers = self._answers.get(question)
-        return answers.accepted if answers and host not in answers.rejected_by else ""
+    def get_accepted_answer(self, question: Question, host: str) -> str:
+        """Return the answer that this host has accepted, or ""."""
+        return self._get_host_answers(question, host).accepted
 
-    def reject(self, question: Question, host: str) -> None:
-        """Note that the accepted answer does not work on this host."""
-        self._answers[question].rejected_by.add(host)
+    def get_likely_answer(self, question: Question, host: str) -> str:
+        """Return the answer that this host has accepted, or else the shared answer if the host may try it, or ""."""
+        own, answers = self._get_host_answers(question, host), self._answers.get(question)
+        if own.accepted or not answers:
+            return own.accepted
+
+        shared = answers.shared
+        # The host's last attempt is kept for the operator.
+        may_try = not own.is_skipped and shared not in own.rejected and len(own.rejected) < MAX_ATTEMPTS - 1
+        return shared if may_try else ""
+
+    def record_success(self, question: Question, host: str, answer: str) -> None:
+        self._get_host_answers(question, host).accepted = answer
+
+    def record_rejection(self, question: Question, host: str, answer: str) -> None:
+        own = self._get_host_answers(question, host)
+        own.accepted = ""
+        if answer not in own.rejected:
+            own.rejected.append(answer)
+
+    def _get_host_answers(self, question: Question, host: str) -> _HostAnswers:
+        return self._host_answers.setdefault((question.purpose, host), _HostAnswers())
 
     def find_answer(
         self,
@@ -119,38 +161,41 @@ class Prompts:
         guess: str = "",
         is_inconclusive: Callable[[], bool] = lambda: False,
     ) -> Reply:
-        """Find an answer that works on a host, asking the operator if no host has accepted an answer yet.
+        """Find an answer that works on a host, asking the operator if no earlier answer does.
 
         `works` is a function that tries one answer on the host, and returns whether the host accepted it. A `guess` is
         tried before the operator is asked. If `prompt` is None, the operator is not asked at all. `is_inconclusive`
         returns whether the last try may have failed for another reason, such as a mistyped one-time code.
         """
+        own = self._get_host_answers(question, host)
+        answers = self._answers.setdefault(question, _Answers(self.typed_ahead.get(question.purpose, guess)))
+        needs_own_answer = bool(own.rejected)
 
         def ask(preface: str) -> str:
             if not (self.terminal and prompt) or answers.is_declined:
                 return ""
             typed = self.terminal(preface + prompt, is_interrupted)
-            answers.is_declined = not typed
+            own.is_skipped = not typed
+            answers.is_declined = not typed and not answers.has_common_answer and not needs_own_answer
             return typed
 
-        first_answer = self.typed_ahead.get(question.purpose, guess)
-        answers = self._answers.setdefault(question, _Answers(first_answer))
-        with answers.turn:
-            if host in answers.rejected_by:
-                return Reply.REJECTED
-            if not answers.accepted:
-                return _try_new_answers(answers, host, works, ask, is_inconclusive)
+        while True:
+            # An answer that a host has accepted is no typo, so hosts may try it in parallel.
+            if answer := self.get_likely_answer(question, host):
+                if works(answer):
+                    self.record_success(question, host, answer)
+                    return Reply.ACCEPTED
+                self.record_rejection(question, host, answer)
 
-        # An answer that another host has accepted is no typo, so hosts may try it in parallel.
-        if works(answers.accepted):
-            return Reply.ACCEPTED
-        self.reject(question, host)
-        return Reply.REJECTED
+            with answers.turn:
+                # Another host may have found an answer while this one was waiting.
+                if not self.get_likely_answer(question, host):
+                    return _try_new_answers(answers, own, works, ask, is_inconclusive)
 
 
 def _try_new_answers(
     answers: _Answers,
-    host: str,
+    own: _HostAnswers,
     works: Callable[[str], bool],
     ask: Callable[[str], str],
     is_inconclusive: Callable[[], bool],
@@ -159,28 +204,34 @@ def _try_new_answers(
 
     The caller holds the lock `answers.turn`, so no other host tries at the same time.
     """
-    rejected = ""
-    while answers.attempts < MAX_ATTEMPTS:
-        answer = answers.untried or ask("That was not accepted.\n" if rejected else "")
-        if not answer:
-            break
-        if answer == rejected and not is_inconclusive():
-            # The same answer was typed twice, so it is no typo. This host probably has a different password. Give up on
-            # this host, and keep the answer and the remaining attempts for the other hosts.
-            answers.untried = answer
+    preface = ""
+    if own.rejected:
+        problem = "has refused the password or the code" if is_inconclusive() else "needs another password"
+        preface = f"This host {problem} (Enter skips it).\n"
+
+    while answers.has_attempts_left(own) and not own.is_skipped:
+        if answers.untried and answers.untried not in own.rejected:
+            answer, answers.untried = answers.untried, ""
+        elif not (answer := ask(preface)):
             break
 
-        answers.untried = ""
-        answers.attempts += 1
-        if works(answer):
-            answers.accepted = answer
+        if answer in own.rejected and not is_inconclusive():
+            # The same answer was given twice, so it is no typo, and may be right for the other hosts.
+            if not answers.has_common_answer:
+                answers.untried = answer
+            preface = "That has already been refused here. Type another, or Enter to skip.\n"
+        elif works(answer):
+            own.accepted = answer
+            answers.add_accepted(answer)
             return Reply.ACCEPTED
-        rejected = answer
+        else:
+            own.rejected.append(answer)
+            answers.failures += 1
+            preface = "That was not accepted.\n"
 
-    if rejected:
-        answers.rejected_by.add(host)
+    if own.rejected:
         return Reply.REJECTED
-    return Reply.WITHHELD if answers.attempts else Reply.MISSING
+    return Reply.WITHHELD if answers.failures else Reply.MISSING
 
 
 _command_prompts: list[Prompts] = []

@@ -546,11 +546,14 @@ class SshConnection:
 
         Set `is_bulk` if the script's output is large, and is useful only if it arrives in full.
         """
-        self.log_out()
         root = RootLauncher(self._host, script, on_output)
-        self._session = self._open_session(root, time.monotonic() + timeout, is_bulk)
-        root.wait_for_root_shell(self._session, self._transport.prompts, lambda: self._transport.interrupted)
-        return self._session
+
+        def replace_session(deadline: float) -> CommandSession:
+            self.log_out()
+            self._session = self._open_session(root, deadline, is_bulk)
+            return self._session
+
+        return root.start(replace_session, timeout, self._transport.prompts, lambda: self._transport.interrupted)
 
     @contextmanager
     def _handle_session_errors(self, timeout: float) -> Iterator[None]:

@@ -20,7 +20,6 @@ import secrets
 import shlex
 import time
 from collections.abc import Callable
-from functools import partial
 
 from mesosctl.model import Host
 from mesosctl.transport import TransportError
@@ -35,6 +34,9 @@ MAX_PREAMBLE_BYTES = 4096
 """The most bytes that are kept of what a host prints before the marker line."""
 NOT_PERMITTED = re.compile(r"not in the sudoers|not allowed to|may not run")
 """Matches what sudo prints if the password was correct, but the user is not allowed to use sudo."""
+OUT_OF_TRIES = re.compile(r"incorrect (password|authentication) attempt")
+"""Matches what sudo or sudo-rs prints when it exits after the last wrong password that it allows."""
+PROMPT_TIMED_OUT = re.compile(r"timed out")
 GIVE_SUDO_PASSWORD_FIX = (
     "set ssh.sudo_password (env:NAME or file:PATH), pass -K to type the password, or allow sudo with NOPASSWD"
 )
@@ -84,16 +86,17 @@ class Greeting:
 
 
 class RootLauncher:
-    """Starts a script as root in an SSH session.
+    """Starts a script as root in an SSH session."""
 
-    The caller opens the session with this object's `command` and `on_output`, and then calls `wait_for_root_shell`.
-    """
+    _session: CommandSession
+    _open_session: Callable[[float], CommandSession]
 
     def __init__(self, host: Host, script: str, on_output: Callable[[bytes], None]) -> None:
         """Prepare the command that runs `script` in root's sh. `on_output` is called with the script's output."""
         self._host = host
         self._prompt = f"{secrets.token_hex(8)}-pw"
         self._passwords_sent = 0
+        self._is_out_of_tries = False
         self._time_left = 0.0
         """The seconds that remain until the session's deadline. Time that the operator spends typing is not counted."""
         self._root_greeting = Greeting(on_output)
@@ -108,27 +111,38 @@ class RootLauncher:
             script = f"{self._login_greeting.command}; exec sudo -S -H -p {self._prompt} -- sh -c {inner}"
         self.command = encode_for_any_shell(script)
 
-    def wait_for_root_shell(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
-        """Answer sudo's password prompt, if there is one, and wait for root's shell.
+    def start(
+        self,
+        open_session: Callable[[float], CommandSession],
+        timeout: float,
+        prompts: Prompts,
+        is_interrupted: IsInterrupted,
+    ) -> CommandSession:
+        """Return a session in which root's shell runs the script, after answering sudo. Raises TransportError.
 
-        Raise TransportError on failure.
+        `open_session` gets a deadline, and opens a session with this object's `command` and `on_output`. It is called
+        again if sudo exits before the right password is known.
         """
+        self._open_session = open_session
+        self._session = open_session(time.monotonic() + timeout)
         if not self._host.ssh.sudo:
-            return
-        self._time_left = session.deadline - time.monotonic()
-        is_asked_for_password = self._send_and_check_for_prompt(session)
-        if is_asked_for_password:
-            self._supply_password(session, prompts, is_interrupted)
-        if not self._root_greeting.over:
-            raise self._make_refusal(session, "sudo refused")
-        session.resume(time.monotonic() + self._time_left)
+            return self._session
 
-    def _send_and_check_for_prompt(self, session: CommandSession, password: str = "") -> bool:
+        self._time_left = self._session.deadline - time.monotonic()
+        is_asked_for_password = self._send_and_check_for_prompt()
+        if is_asked_for_password:
+            self._supply_password(prompts, is_interrupted)
+        if not self._root_greeting.over:
+            raise self._make_refusal("sudo refused")
+        self._session.resume(time.monotonic() + self._time_left)
+        return self._session
+
+    def _send_and_check_for_prompt(self, password: str = "") -> bool:
         """Send `password`, if one is given, and wait for sudo's reaction.
 
         Return True if sudo prompts for a password, and False once root's shell has started or sudo has exited.
         """
-        started = time.monotonic()
+        session, started = self._session, time.monotonic()
         session.deadline = started + min(self._time_left, SUDO_TIMEOUT_SECONDS)
         session.reset_silence_timer()
 
@@ -150,56 +164,72 @@ class RootLauncher:
             # If the session's own deadline has passed, this is an ordinary timeout and not the fault of sudo.
             if self._time_left <= SUDO_TIMEOUT_SECONDS:
                 raise
-            raise self._make_refusal(session, "sudo did not finish") from None
+            raise self._make_refusal("sudo did not finish") from None
         finally:
             self._time_left -= time.monotonic() - started
 
-    def _try_password(self, session: CommandSession, password: str) -> bool:
-        """Send a password, and return whether sudo accepted it.
-
-        Raise TransportError if sudo exits for another reason.
-        """
-        is_asked_again = self._send_and_check_for_prompt(session, password)
-        if is_asked_again:
+    def _try_password(self, password: str) -> bool:
+        """Send a password, and return whether sudo accepted it. Raises TransportError if sudo fails otherwise."""
+        # sudo may have stopped waiting while the operator typed the passwords of other hosts.
+        self._session.read_available_output()
+        has_timed_out = PROMPT_TIMED_OUT.search(self._session.errors.rpartition(self._prompt)[2])
+        is_waiting = self._restart_sudo() if has_timed_out or self._is_out_of_tries else True
+        if is_waiting and self._send_and_check_for_prompt(password):
             return False
-        if self._root_greeting.over or NOT_PERMITTED.search(session.errors):
-            return True
-        raise self._make_refusal(session, "sudo refused")
 
-    def _supply_password(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
+        if self._root_greeting.over or NOT_PERMITTED.search(self._session.errors):
+            return True
+        if not OUT_OF_TRIES.search(self._session.errors):
+            raise self._make_refusal("sudo refused")
+        self._is_out_of_tries = True
+        return False
+
+    def _restart_sudo(self) -> bool:
+        """Run the command in a new session, and return whether sudo prompts for a password."""
+        self._passwords_sent, self._is_out_of_tries = 0, False
+        self._session = self._open_session(time.monotonic() + self._time_left)
+        return self._send_and_check_for_prompt()
+
+    def _supply_password(self, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
         """Give sudo a password, and raise TransportError if no password works.
 
-        If the inventory has a sudo password, only that is tried. Otherwise the login password is tried, and then the
-        operator is asked. sudo is kept waiting while the operator types, because PAM counts an abandoned prompt as a
-        failed login.
+        The inventory's sudo password is tried first, or else the login password. Then the operator is asked. sudo is
+        kept waiting meanwhile, because PAM counts an abandoned prompt as a failed login.
         """
         name, ssh = self._host.name, self._host.ssh
-        if password := get_secret_value(ssh.sudo_password):
-            if self._try_password(session, password):
-                return
-            raise TransportError(
-                "sudo-password",
-                f"sudo rejects the given password ({ssh.sudo_password})",
-                host=name,
-                fix="correct the secret that ssh.sudo_password refers to",
-            )
+        account = f"{ssh.user}@{name}"
+        inventory_password = get_secret_value(ssh.sudo_password)
+        login_password = self._get_login_password(prompts, account)
+        # Hosts with different login passwords are unlikely to have the same sudo password.
+        question = Question(Purpose.SUDO, (ssh.user, login_password))
 
-        # Hosts with an equal `Question` share one typed answer. So the operator types the sudo password only once for
-        # all hosts that have the same user and login password.
-        reply = prompts.find_answer(
-            Question(Purpose.SUDO, (ssh.user, ssh.password)),
-            name,
-            partial(self._try_password, session),
-            prompt=f"Sudo password of {ssh.user}@{name}",
-            is_interrupted=is_interrupted,
-            guess=get_secret_value(ssh.password) or prompts.get_accepted_answer(Question(Purpose.LOGIN, ssh.user)),
-        )
+        if inventory_password and not prompts.get_accepted_answer(question, account):
+            if self._try_password(inventory_password):
+                return
+            prompts.record_rejection(question, account, inventory_password)
+
+        reply = Reply.REJECTED
+        if prompts.terminal or not inventory_password or prompts.get_accepted_answer(question, account):
+            reply = prompts.find_answer(
+                question,
+                account,
+                self._try_password,
+                prompt=f"Sudo password of {account}",
+                is_interrupted=is_interrupted,
+                guess=login_password,
+            )
         if is_interrupted():
             raise ConnectionLost("interrupted")
 
+        fix = GIVE_SUDO_PASSWORD_FIX
         match reply:
             case Reply.ACCEPTED:
                 return
+            case Reply.REJECTED if self._is_out_of_tries and not prompts.terminal:
+                raise self._make_refusal("sudo refused")
+            case Reply.REJECTED if inventory_password:
+                what = f"sudo rejects the given password ({ssh.sudo_password})"
+                fix = "correct the secret that ssh.sudo_password refers to"
             case Reply.REJECTED:
                 what = f"sudo rejects the password of {ssh.user}"
             case Reply.WITHHELD:
@@ -207,11 +237,20 @@ class RootLauncher:
             case Reply.MISSING:
                 lack = f"{ssh.sudo_password.reference} has no value" if ssh.sudo_password else "none is given"
                 what = f"sudo asks for the password of {ssh.user}, and {lack}"
-        raise TransportError("sudo-password", what, host=name, fix=GIVE_SUDO_PASSWORD_FIX)
+        raise TransportError("sudo-password", what, host=name, fix=fix)
 
-    def _make_refusal(self, session: CommandSession, what: str) -> TransportError:
+    def _get_login_password(self, prompts: Prompts, account: str) -> str:
+        """Return the account's most likely login password, even if a key has logged in, or "" if none is known."""
+        question = Question(Purpose.LOGIN, self._host.ssh.user)
+        return (
+            prompts.get_accepted_answer(question, account)
+            or get_secret_value(self._host.ssh.password)
+            or prompts.get_likely_answer(question, account)
+        )
+
+    def _make_refusal(self, what: str) -> TransportError:
         """Return the error for the case that root's shell did not start, because the login or sudo failed."""
-        errors = session.errors.replace(self._prompt, "").strip()
+        errors = self._session.errors.replace(self._prompt, "").strip()
         if not self._login_greeting.over:
             return explain_missing_shell(self._host, self._login_greeting.output_before_marker, errors)
         fix = f"allow {self._host.ssh.user} to run sh as root in sudoers, or log in as root"
