@@ -11,8 +11,10 @@ The format is described under "Developing dynamic inventory" in Ansible's docume
 
 from __future__ import annotations
 
+import getopt
 import os
 import shlex
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +33,10 @@ GROUPS = {component.role: component.group for component in COMPONENTS if compone
 
 Each group is named after the Ansible role that installs the software on the group's hosts.
 """
+NO_REMOTE_COMMAND = ("-o", "RemoteCommand=none")
+"""ssh refuses to run a command while ssh_config has a RemoteCommand for the host."""
+SSH_FLAGS = "1246AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
+"""The options of ssh(1), in the notation of getopt."""
 
 
 class AnsibleInventory:
@@ -70,7 +76,11 @@ class AnsibleInventory:
             "ansible_port": endpoint.port,
             "ansible_user": endpoint.user,
             "ansible_ssh_common_args": shlex.join(
-                [*self._build_ssh_options(host, endpoint, may_prompt=False), *_build_control_options(endpoint)]
+                [
+                    *NO_REMOTE_COMMAND,
+                    *self._build_ssh_options(host, endpoint, may_prompt=False),
+                    *_build_control_options(endpoint),
+                ]
             ),
         }
 
@@ -87,15 +97,18 @@ class AnsibleInventory:
             host_variables["ansible_become_password"] = _build_secret_lookup(self._cluster, ssh.sudo_password)
         return host_variables
 
-    def ssh_command(self, host: Host) -> list[str]:
+    def ssh_command(self, host: Host, *arguments: str) -> list[str]:
         """Return the OpenSSH command that logs in to a host. Call `write_known_hosts` before running it.
 
-        Raises MesosctlError.
+        `arguments` has further options of ssh, and then a command for the host. Raises MesosctlError.
         """
         endpoint = self._endpoints.resolve(host)
         key = host.ssh.key or (self._state.operator_key if self._state.operator_key.exists() else None)
         options = [*self._build_ssh_options(host, endpoint, may_prompt=True), *(["-i", str(key)] if key else [])]
-        return ["ssh", *options, "-l", endpoint.user, "-p", str(endpoint.port), get_ssh_destination(host)[0]]
+        if _has_command(arguments):
+            options += NO_REMOTE_COMMAND
+        options += ["-l", endpoint.user, "-p", str(endpoint.port)]
+        return ["ssh", *options, get_ssh_destination(host)[0], *arguments]
 
     def write_known_hosts(self) -> None:
         """Write the file `known_hosts`. Raises MesosctlError."""
@@ -169,6 +182,14 @@ class AnsibleInventory:
         # The bastion's block in ssh_config, with its ControlPath or its Kerberos settings, applies only to its alias.
         words += ["-l", bastion.user, "-p", str(bastion.port), bastion.destination]
         return f"ssh -W '[%h]:%p' {shlex.join(words).replace('%', '%%')}"
+
+
+def _has_command(ssh_arguments: Sequence[str]) -> bool:
+    try:
+        _options, command = getopt.getopt(list(ssh_arguments), SSH_FLAGS)
+    except getopt.GetoptError:
+        return False  # ssh reports the wrong option
+    return bool(command)
 
 
 def _build_control_options(endpoint: SshEndpoint) -> list[str]:

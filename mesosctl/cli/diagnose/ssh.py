@@ -50,6 +50,6 @@ def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:
 
     ansible = AnsibleInventory(cluster)
     ansible.write_known_hosts()
-    command_line = [*ansible.ssh_command(cluster.host(host)), *command]
+    command_line = ansible.ssh_command(cluster.host(host), *command)
     sys.stdout.flush()
     os.execvp(command_line[0], command_line)

@@ -64,7 +64,7 @@ def test_groups_and_hosts(inventory: Path, tmp_path: Path) -> None:
     assert known_hosts.read_text() == f"192.0.2.1 {KEY}\n[192.0.2.2]:2222 {KEY}\n"
     options = f"-o UserKnownHostsFile={known_hosts} -o GlobalKnownHostsFile=/dev/null -o StrictHostKeyChecking=yes"
     way = found["_meta"]["hostvars"]["m1"].pop("ansible_ssh_common_args")
-    assert way.startswith(f"{options} -F {config} -o 'ProxyCommand=ssh -W ")
+    assert way.startswith(f"-o RemoteCommand=none {options} -F {config} -o 'ProxyCommand=ssh -W ")
     assert way.endswith(" -l b -p 22 192.0.2.99'")
     assert found["_meta"]["hostvars"]["m1"] == {
         "ansible_host": "192.0.2.1",
