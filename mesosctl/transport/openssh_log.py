@@ -16,6 +16,8 @@ OWN_MESSAGES = re.compile(
     r"|Received disconnect|Disconnected from|Connection (closed|reset|to) "
 )
 """Matches the lines that `ssh` writes itself during the authentication, as opposed to the server's instructions."""
+POST_QUANTUM_WARNING = re.compile(r"\*\* .*(post-quantum|decrypt later|/pq\.html)")
+"""Matches the three lines with which a recent `ssh` warns of an older key exchange. They never explain a failure."""
 
 
 @dataclass
@@ -36,6 +38,9 @@ class LoginLog:
     """The last line that is no debugging output."""
 
     def add_line(self, line: str) -> None:
+        if POST_QUANTUM_WARNING.match(line):
+            return
+
         text = line.removeprefix("debug1: ")
         if match := re.match(r"Authentications that can continue: (\S+)", text):
             self.allowed_methods = tuple(match[1].split(","))

@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import platform
 import queue
 import resource
 import select
@@ -297,12 +298,13 @@ def _make_connect_error(host: str, address: str, port: int, timeout: float, erro
             fix="start sshd on the host, or correct ssh.port in the inventory",
         )
 
-    return TransportError(
-        "unreachable",
-        f"{where} cannot be reached ({error.strerror or error})",
-        host=host,
-        fix="check the address, and the route from this machine to it (ssh.jump sets a bastion)",
-    )
+    fix = "check the address, and the route from this machine to it (ssh.jump sets a bastion)"
+    if error.errno == errno.EHOSTUNREACH and platform.system() == "Darwin":
+        fix = (
+            "if `ssh` reaches the host, allow your terminal in System Settings > Privacy & Security > Local Network, "
+            f"and restart it. Otherwise, {fix}"
+        )
+    return TransportError("unreachable", f"{where} cannot be reached ({error.strerror or error})", host=host, fix=fix)
 
 
 MAX_ERROR_BYTES = 4096

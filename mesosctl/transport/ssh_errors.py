@@ -159,7 +159,8 @@ def explain_connection_error(error: Exception, endpoint: SshEndpoint, *, silent:
         return make_error(
             "connection-lost",
             f"closed the connection before the SSH greeting ({text})",
-            "is it an SSH server? sshd also does so while too many logins are pending (MaxStartups)",
+            "wait a minute, and try again: sshd blocks an address after failed logins (PerSourcePenalties), and while "
+            "too many logins are pending (MaxStartups). If that does not help, check that this is an SSH server",
         )
     return make_error(
         "connection-lost", f"ended the connection during login ({text})", "look at sshd's log on the host"
