@@ -89,6 +89,8 @@ class SshEndpoint:
     """The library of a smart card. Only OpenSSH can use it."""
     proxy_passes_descriptor: bool = False
     """Whether `proxy_command` returns a connected socket (ProxyUseFdpass)."""
+    may_use_keychain: bool = False
+    """Whether `ssh` may find the passphrase of a key in the keychain of macOS (UseKeychain)."""
     may_use_system_config: bool = False
     """Whether the system's ssh_config has lines that may apply to this server."""
     is_routed_by_system_config: bool = False
@@ -300,6 +302,7 @@ class _Resolver:
             control_path=configured.control_path,
             pkcs11_provider=configured.pkcs11_provider,
             proxy_passes_descriptor=bool(proxy_command) and configured.proxy_passes_descriptor,
+            may_use_keychain=configuration.uses_keychain,
             may_use_system_config=configuration.may_apply_system_files(destination),
             is_in_large_cluster=len(self._cluster.hosts) > _MAX_HOSTS_WITH_OWN_ADVICE,
         )

@@ -2,12 +2,14 @@
 
 All logins of a transport share one `Keyring`, so that every key is loaded only once. The order is:
 
-1. The keys that are configured for this host.
+1. The keys that are configured for this host. The SSH agent signs for those whose files cannot be used.
 2. The SSH agent's keys, the *cluster's key* (the operator key that mesosctl has generated for this cluster), and the
    user's default keys. If another host has accepted one of these keys, that key is tried first. This matters if the
    agent has many keys, because servers disconnect after six attempts.
 3. The *node key*, which the masters hold for logging in to the other hosts. It is tried only when mesosctl runs on a
    master, and only if the hosts allow that key to open a shell (`may_use_node_key`).
+
+`IdentitiesOnly` does not shorten this list, because existing inventories depend on the later keys.
 
 Paramiko gets the loaded keys. OpenSSH loads keys by itself, so it gets a list of files.
 """
@@ -34,7 +36,7 @@ from mesosctl.model import NODE_KEY, Secret
 from mesosctl.support.frozen import frozen
 from mesosctl.transport.algorithms import CERTIFICATE_SUFFIX
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity
-from mesosctl.transport.host_keys import parse_key
+from mesosctl.transport.key_files import is_certificate_of, is_hardware_key, read_public_half, read_public_key_file
 from mesosctl.transport.prompts import Purpose, Question, current_prompts
 from mesosctl.transport.ssh_config import NO_AGENT
 
@@ -123,19 +125,6 @@ class Certificate:
     path: Path
     blob: PublicBlob
 
-    def fits(self, key: PKey) -> bool:
-        """Return whether this certificate was issued for `key`.
-
-        A certificate contains the fields of its public key, right after its type and a nonce.
-        """
-        certificate = Message(self.blob.key_blob)
-        certificate.get_string()  # skip the type
-        certificate.get_string()  # skip the nonce
-        public_key = Message(key.asbytes())
-        public_key.get_string()  # skip the type
-        fields: bytes = public_key.get_remainder()
-        return bool(fields) and certificate.get_remainder().startswith(fields)
-
 
 class Keyring:
     """Loads the private keys that one command needs, and decides the order for offering them to a server.
@@ -187,7 +176,21 @@ class Keyring:
         if self.requires_key(endpoint):
             return []
         paths = [identity.path for identity in endpoint.identities] or _list_default_key_paths()
-        return [path for path in paths if path in self._encrypted]
+        return [path for path in paths if path in self._encrypted and self._is_worth_unlocking(endpoint, path)]
+
+    def _is_worth_unlocking(self, endpoint: SshEndpoint, path: Path) -> bool:
+        """Return whether a key file offers more than the agent, which may lack the key or its latest certificate."""
+        return os.path.exists(f"{path}-cert.pub") or not self._find_in_agent(endpoint, path, [])
+
+    def has_configured_key_in_agent(self, endpoint: SshEndpoint) -> bool:
+        return any(self._find_in_agent(endpoint, identity.path, []) for identity in endpoint.identities)
+
+    def would_openssh_prefer_agent(self, endpoint: SshEndpoint) -> bool:
+        """Return whether `ssh` would offer the agent's keys before a configured key, because the agent lacks that."""
+        paths = [identity.path for identity in endpoint.identities if os.path.exists(identity.path)]
+        if not paths or self.is_restricted(endpoint) or not self._list_agent_keys(endpoint, []):
+            return False
+        return not all(self._find_in_agent(endpoint, path, []) for path in paths)
 
     def unlock(self, path: Path, passphrase: str) -> bool:
         """Decrypt a key file, and return whether the passphrase was right."""
@@ -228,7 +231,7 @@ class Keyring:
 
     def has_hardware_key(self, endpoint: SshEndpoint) -> bool:
         """Return whether a FIDO key file or a smart card is set up for this server. Only OpenSSH can use those."""
-        return bool(endpoint.pkcs11_provider) or any(map(_is_hardware_key, _list_users_key_paths(endpoint)))
+        return bool(endpoint.pkcs11_provider) or any(map(is_hardware_key, _list_users_key_paths(endpoint)))
 
     def list_key_files(self, endpoint: SshEndpoint) -> list[Path]:
         """Return the existing key files that OpenSSH should offer, in order. It finds the agent's keys by itself."""
@@ -267,23 +270,31 @@ class Keyring:
     def _iter_configured_keys(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """Yield the keys that the inventory or the OpenSSH client configuration sets for this server."""
         for identity in endpoint.identities:
-            if (public_key := _read_public_key(identity.path)) is not None:
-                # IdentityFile may point to a public key whose private half is in the agent.
-                agent_keys = [key for key in self._list_agent_keys(endpoint, problems) if key.asbytes() == public_key]
-                yield from (Candidate(f"agent key {identity.path}", key) for key in agent_keys[:1])
-                if not agent_keys:
-                    problems.append(f"the SSH agent does not have the key {identity.path}")
-                continue
-
-            try:
-                key = self.load(identity)
-            except UnusableKey as error:
-                problems.append(str(error))
-                continue
-            if key is None:
-                problems.append(f"the key file {identity.path} does not exist")
+            path = identity.path
+            if read_public_key_file(path):
+                key, problem = None, f"the SSH agent does not have the key {path}"
             else:
-                yield Candidate(f"key {identity.path}", key)
+                try:
+                    key, problem = self.load(identity), f"the key file {path} does not exist"
+                except UnusableKey as error:
+                    key, problem = None, str(error)
+
+            if key is not None:
+                yield Candidate(f"key {path}", key)
+            elif agent_keys := self._find_in_agent(endpoint, path, problems):
+                yield from (Candidate(f"agent key {path}", agent_key) for agent_key in agent_keys)
+            else:
+                problems.append(problem)
+
+    def _find_in_agent(self, endpoint: SshEndpoint, path: Path, problems: list[str]) -> list[PKey]:
+        """Return the SSH agent's entries for a key file: the key itself, and its certificates."""
+        agent_keys = self._list_agent_keys(endpoint, problems)
+        public_key = read_public_half(path) if agent_keys else None
+        if not public_key:
+            return []
+        return [
+            key for key in agent_keys if key.asbytes() == public_key or is_certificate_of(key.asbytes(), public_key)
+        ]
 
     def _iter_shared_keys(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """Yield the keys that are not tied to one server: the agent's keys, the cluster's key, and the default keys."""
@@ -293,7 +304,8 @@ class Keyring:
             try:
                 loaded = self.load(SshIdentity(path, None if path == self._cluster_key else endpoint.passphrase))
             except UnusableKey as error:
-                problems.append(str(error))
+                if not self._find_in_agent(endpoint, path, problems):
+                    problems.append(str(error))
                 continue
             if loaded is not None:
                 yield Candidate(f"key {path}", loaded)
@@ -389,7 +401,7 @@ class KeyringWithoutClusterKey(Keyring):
             key = None if path.suffix == ".pub" else self.load(SshIdentity(path))
         except UnusableKey:
             return None
-        return key.asbytes() if key else _read_public_key(path)
+        return key.asbytes() if key else read_public_key_file(path)
 
 
 def get_secret_value(secret: Secret | None) -> str:
@@ -430,7 +442,10 @@ def _pair_with_certificates(candidate: Candidate, certificates: Iterable[Certifi
     if adjacent_certificate is not None:
         yield Candidate(f"{candidate.label} with its certificate", candidate.key)
     for certificate in certificates:
-        if certificate.fits(candidate.key) and certificate.blob != adjacent_certificate:
+        if (
+            is_certificate_of(certificate.blob.key_blob, candidate.key.asbytes())
+            and certificate.blob != adjacent_certificate
+        ):
             yield Candidate(
                 f"{candidate.label} with {certificate.path}", _copy_with_certificate(candidate.key, certificate.blob)
             )
@@ -451,24 +466,13 @@ def _copy_with_certificate(key: PKey, blob: PublicBlob | None) -> PKey:
     return copied
 
 
-def _read_public_key(path: Path) -> bytes | None:
-    """Return the public key if a configured key file is a `.pub` file, and otherwise None."""
-    if path.suffix != ".pub":
-        return None
-    try:
-        key = parse_key(path.read_text(encoding="utf-8"), str(path))
-    except (OSError, UnicodeDecodeError):
-        return None
-    return key.blob if key else None
-
-
 def _read_key(path: Path, passphrase: str) -> PKey | None:
     """Return the private key in a file, or None if there is no such file.
 
     Raise EncryptedKey if the passphrase is missing or wrong, and UnusableKey if the file cannot be used for another
     reason.
     """
-    if _is_hardware_key(path):
+    if is_hardware_key(path):
         raise UnusableKey(f"key {path} is on a FIDO token, so it needs `ssh` or the SSH agent (`ssh-add {path}`)")
     try:
         return PKey.from_path(path, passphrase.encode() if passphrase else None)  # type: ignore[arg-type]
@@ -486,13 +490,3 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
         if passphrase:
             raise EncryptedKey(f"key {path}: the passphrase is wrong") from None
         raise UnusableKey(f"key {path}: it is not a usable private key") from None
-
-
-def _is_hardware_key(path: Path) -> bool:
-    """Return whether a file has the handle of a FIDO key. The key's type is readable even if the file is encrypted."""
-    try:
-        lines = path.read_text(encoding="ascii").splitlines()
-        content = base64.b64decode("".join(line for line in lines if not line.startswith("-----")))
-    except (OSError, ValueError):
-        return False
-    return b"sk-ssh-ed25519@openssh.com" in content or b"sk-ecdsa-sha2-nistp256@openssh.com" in content

@@ -75,6 +75,10 @@ class NeedsOpenSsh(Exception):
     """Paramiko cannot complete this login, but OpenSSH may. No password or code has been sent."""
 
 
+class KeyFilesRefused(Exception):
+    """A login with `uses_only_key_files` has failed. No password or code has been sent."""
+
+
 @dataclass
 class LoginHistory:
     """The login attempts on one server so far, and what the server has replied.
@@ -95,6 +99,8 @@ class LoginHistory:
     is_interactive_useless: bool = False
     """Whether the server offers keyboard-interactive, but refuses it without a question. sshd does so without PAM."""
     uses_openssh: bool = False
+    has_refused_key_files: bool = False
+    """Whether an attempt with `uses_only_key_files` has failed."""
     disconnect_reason: str = ""
     """The reason that the server gave for disconnecting, if it did."""
 
@@ -124,6 +130,8 @@ class LoginAttempt:
     history: LoginHistory
     answers: LoginAnswers
     may_use_openssh: bool
+    uses_only_key_files: bool = False
+    """Whether OpenSSH must leave out the agent's other keys, and give up unless the server accepts a key."""
     host_key: HostKey | None = None
     """The key that the server has presented."""
     problems: list[str] = field(default_factory=list)

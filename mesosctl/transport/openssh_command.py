@@ -98,6 +98,8 @@ def build_command(attempt: LoginAttempt, folder: Path) -> list[str]:
         f"ServerAliveCountMax={max(1, round(STALL_SECONDS / PING_AFTER_SECONDS) - 1)}",
         *(_format_path_option("IdentityFile", path) for path in attempt.keyring.list_key_files(endpoint)),
     ]
+    if attempt.uses_only_key_files:
+        options.append("IdentitiesOnly=yes")
     if attempt.history.are_keys_exhausted:
         options.append("PubkeyAuthentication=no")
     if not attempt.stored_keys.keys and not attempt.stored_keys.authorities:

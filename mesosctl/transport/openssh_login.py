@@ -17,7 +17,7 @@ from mesosctl.transport import LoginMethod, TransportError
 from mesosctl.transport.endpoint import SshIdentity
 from mesosctl.transport.host_keys import HostKey
 from mesosctl.transport.keyring import EncryptedKey, UnusableKey, get_secret_value
-from mesosctl.transport.login import INTERACTIVE, PASSWORD, PUBLIC_KEY, LoginAttempt
+from mesosctl.transport.login import INTERACTIVE, PASSWORD, PUBLIC_KEY, KeyFilesRefused, LoginAttempt
 from mesosctl.transport.login_answers import remove_control_characters
 from mesosctl.transport.openssh_command import CONTROL_SOCKET, KNOWN_HOSTS, LOG, build_command, get_host_key_alias
 from mesosctl.transport.openssh_log import LoginLog
@@ -130,7 +130,8 @@ class OpenSshLogin:
         if not is_from_server:
             return self._answer_local_prompt(prompt)
 
-        if attempt.keyring.requires_key(attempt.endpoint) and PUBLIC_KEY not in log.completed_methods:
+        needs_key_first = attempt.uses_only_key_files or attempt.keyring.requires_key(attempt.endpoint)
+        if needs_key_first and PUBLIC_KEY not in log.completed_methods:
             return None
         if log.current_method == PASSWORD:
             # Both methods lead to the same PAM modules. If those have asked questions, the password cannot do better.
@@ -186,12 +187,17 @@ class OpenSshLogin:
         if not log.allowed_methods:
             return self._explain_early_failure(log.last_line or error_output)
 
+        for label in log.tried:
+            history.record_attempt(label)
+        is_past_keys = PUBLIC_KEY in log.completed_methods and PUBLIC_KEY not in log.allowed_methods
+        has_sent_secret = attempt.answers.has_sent_password or attempt.answers.has_sent_code
+        if attempt.uses_only_key_files and not (is_past_keys or has_sent_secret):
+            return KeyFilesRefused()
+
         history.methods = log.allowed_methods
         history.has_accepted_key = history.has_accepted_key or PUBLIC_KEY in log.completed_methods
         # A later connection, with a typed password, need not offer the refused keys again.
         history.are_keys_exhausted = PUBLIC_KEY in log.allowed_methods and not history.has_accepted_key
-        for label in log.tried:
-            history.record_attempt(label)
         return attempt.make_refusal(
             has_hung_up=not (has_given_up or log.is_denied),
             disconnect_reason=log.disconnect_reason,

@@ -42,7 +42,14 @@ from mesosctl.transport.bastions import BastionError, Bastions, Login, get_share
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.host_keys import UNTRUSTED_KEY_CAUSES, HostKey, StoredKeys, TrustedKeys, verify_host_key
 from mesosctl.transport.keyring import Keyring, KeyringWithoutClusterKey, SingleKeyKeyring
-from mesosctl.transport.login import HostKeyCheck, LoginAttempt, LoginHistory, LoginRefused, NeedsOpenSsh
+from mesosctl.transport.login import (
+    HostKeyCheck,
+    KeyFilesRefused,
+    LoginAttempt,
+    LoginHistory,
+    LoginRefused,
+    NeedsOpenSsh,
+)
 from mesosctl.transport.login_answers import LoginAnswers, StaleQuestion, remove_control_characters
 from mesosctl.transport.openssh_client import OpenSshConnection, find_users_connection
 from mesosctl.transport.openssh_process import is_openssh_installed
@@ -207,10 +214,10 @@ class SshTransport:
     def _log_in_with_answers(
         self, endpoint: SshEndpoint, check: HostKeyCheck, history: LoginHistory, answers: LoginAnswers
     ) -> Login:
-        """Log in with one set of secrets. That takes a further connection in three cases, each at most once."""
+        """Log in with one set of secrets. That may take several connections."""
         bastion = self._connect_to_bastion(endpoint, endpoint.jump, check, answers.prompts) if endpoint.jump else None
         stored_keys = self._trusted_host_keys.look_up(endpoint)
-        has_run_out_of_attempts = False
+        exhausted_connections = 0
 
         while True:
             answers.begin_connection()
@@ -222,20 +229,48 @@ class SshTransport:
                 history=history,
                 answers=answers,
                 may_use_openssh=self._may_use_openssh(endpoint),
+                uses_only_key_files=self._must_hold_back_agent(endpoint, history),
             )
             try:
                 return Login(self._attempt_login(attempt, bastion), attempt.host_key)
             except NeedsOpenSsh:
                 history.uses_openssh = True
+            except KeyFilesRefused:
+                history.has_refused_key_files = True
             except StaleQuestion:
                 # This login keeps its turn, so the next connection's question is shown at once.
                 continue
             except LoginRefused as refusal:
                 # If the server has disconnected because too many keys were offered, the right key may not have been
-                # tried yet. A second connection continues with the password or the remaining keys.
-                if has_run_out_of_attempts or not refusal.ran_out_of_attempts:
-                    raise
-                has_run_out_of_attempts = True
+                # tried yet. Another connection continues with the password or the remaining keys.
+                exhausted_connections += 1
+                if refusal.ran_out_of_attempts and exhausted_connections < _choose_connection_limit(attempt, refusal):
+                    continue
+                if refusal.encrypted_keys and (login := self._try_keychain(attempt, bastion)):
+                    return login
+                raise
+
+    def _must_hold_back_agent(self, endpoint: SshEndpoint, history: LoginHistory) -> bool:
+        """Return whether OpenSSH needs a connection without the agent's keys, to offer the configured keys first."""
+        has_tried_files = history.has_refused_key_files or history.are_keys_exhausted
+        return history.uses_openssh and not has_tried_files and self._keyring.would_openssh_prefer_agent(endpoint)
+
+    def _try_keychain(self, refused: LoginAttempt, bastion: ServerConnection | None) -> Login | None:
+        """Repeat a refused login with Apple's `ssh`, which finds the passphrases of keys in the keychain of macOS."""
+        endpoint, history = refused.endpoint, refused.history
+        is_available = endpoint.may_use_keychain and refused.may_use_openssh
+        has_tried = history.uses_openssh or history.has_refused_key_files
+        if not is_available or has_tried or history.has_accepted_key or self._keyring.is_restricted(endpoint):
+            return None
+
+        attempt = replace(refused, history=LoginHistory(uses_openssh=True), uses_only_key_files=True, problems=[])
+        attempt.answers.begin_connection()
+        try:
+            return Login(self._attempt_login(attempt, bastion), attempt.host_key)
+        except (KeyFilesRefused, StaleQuestion, TransportError):
+            # Paramiko can still log in with a typed passphrase.
+            history.has_refused_key_files = True
+            return None
 
     def _attempt_login(self, attempt: LoginAttempt, bastion: ServerConnection | None) -> ServerConnection:
         """Make one connection, and try to log in on it. Failures are raised as TransportError."""
@@ -252,7 +287,7 @@ class SshTransport:
             if self.interrupted:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
             # Ctrl-C and our own exceptions need no explanation.
-            own_exceptions = (TransportError, HostKeyReceived, NeedsOpenSsh, StaleQuestion)
+            own_exceptions = (TransportError, HostKeyReceived, KeyFilesRefused, NeedsOpenSsh, StaleQuestion)
             if not isinstance(error, Exception) or isinstance(error, own_exceptions):
                 raise
             if isinstance(error, NoCommonAlgorithm) and attempt.may_use_openssh and not error.has_only_sha1_host_keys:
@@ -342,6 +377,17 @@ class SshTransport:
         if route not in self._stored_bastion_keys:
             self._stored_bastion_keys[route] = self._trusted_host_keys.look_up(bastion)
         return self._stored_bastion_keys[route]
+
+
+def _choose_connection_limit(attempt: LoginAttempt, refusal: LoginRefused) -> int:
+    """Return how many connections a login may spend on keys.
+
+    sshd blocks an address after about three failed connections (PerSourcePenalties), which must not happen before the
+    operator has typed a password. Otherwise, a third connection makes up for the attempt that a configured key has
+    taken from the agent's other keys.
+    """
+    will_ask = attempt.answers.prompts.terminal and (refusal.accepts_password or refusal.encrypted_keys)
+    return 3 if not will_ask and attempt.keyring.has_configured_key_in_agent(attempt.endpoint) else 2
 
 
 def _identify_route(endpoint: SshEndpoint) -> Hashable:

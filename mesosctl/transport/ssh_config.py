@@ -10,6 +10,7 @@ process for each host, so it is skipped for a host for which the files contain n
 from __future__ import annotations
 
 import os
+import platform
 import shutil
 import socket
 import threading
@@ -92,6 +93,11 @@ class SshConfiguration:
         except Unreadable as error:
             raise self._make_unreadable_error(str(error)) from None
         self._system = _parse_system_files() if includes_system_files and self._ssh_program else None
+
+    @property
+    def uses_keychain(self) -> bool:
+        """Whether `ssh` takes some passphrases from the keychain of macOS."""
+        return any(file and file.uses_keychain for file in (self._own, self._system)) and platform.system() == "Darwin"
 
     def may_apply_system_files(self, name: str) -> bool:
         """Return whether the system's files may have a setting for the server `name`."""

@@ -110,6 +110,8 @@ class ParsedFile:
     """The folder in which a relative Include is looked up first."""
     lines: list[Line] = field(default_factory=list)
     first_line_for_openssh: OpenSshOnlyLine | None = None
+    uses_keychain: bool = False
+    """Whether any block has `UseKeychain yes`, which only Apple's `ssh` knows."""
     include_missed_by_openssh: str = ""
     """The file and line of the first Include that this module found but OpenSSH would not find, or "".
 
@@ -207,6 +209,8 @@ class ParsedFile:
         if keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
             self._defer_to_openssh(where, "CanonicalizeHostname")
             self.lines.append(Line(conditions, keyword, value))
+        elif keyword == "usekeychain":
+            self.uses_keychain |= words[0].lower() in ("yes", "true")
         elif keyword in KNOWN_HOSTS_KEYWORDS:
             self.lines.append(Line(conditions, keyword, value))
         elif keyword in SINGLE_KEYWORDS | LIST_KEYWORDS:

@@ -64,6 +64,27 @@ class TestTypedSecrets:
         with typing("typo", "se cret"), ThreadPoolExecutor() as pool:
             assert list(pool.map(lambda host: output(transport(), host), hosts)) == [["root"]] * 3
 
+    def test_a_hosts_own_password_serves_its_login_and_sudo(self, transport: Open, sshd: Sshd) -> None:
+        log_start = len(sshd.log)
+        first, second = (sshd.host(name, user="mctl-own", sudo=True) for name in ("h1", "h2"))
+        with user("mctl-own", "one", "USER ALL=(ALL) ALL"), typing("one", "two") as asked:
+            assert output(transport(), first) == ["root"]
+            with etc_locked():
+                subprocess.run(["chpasswd"], input=b"mctl-own:two", check=True)
+            assert output(transport(), second) == output(transport(), second) == ["root"]
+        assert asked[1].endswith("another password (Enter skips it).\nPassword of mctl-own@h2")
+        assert sshd.log.count("Failed password for mctl-own", log_start) == 1
+
+    def test_a_host_that_refuses_the_inventorys_password_asks(self, transport: Open, sshd: Sshd, users: None) -> None:
+        host = sshd.host("h", user="mctl-asks", sudo=True, password=secret("shared"))
+        with typing("se cret"):
+            assert output(transport(), host) == output(transport(), host) == ["root"]
+
+    def test_sudo_is_restarted_if_it_allows_only_one_try(self, transport: Open, sshd: Sshd, key: Path) -> None:
+        host = sshd.host("h", user="mctl-once", key=key, sudo=True, sudo_password=secret("shared"))
+        with user("mctl-once", "own", "USER ALL=(ALL) ALL\nDefaults:USER passwd_tries=1"), typing("own"):
+            assert output(transport(), host) == output(transport(), host) == ["root"]
+
     def test_sudo_is_asked_again_after_a_typo(self, transport: Open, sshd: Sshd, key: Path, users: None) -> None:
         host = sshd.host("h", user="mctl-asks", key=key, sudo=True)
         with typing("typo", "se cret") as asked:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -15,12 +16,14 @@ from pathlib import Path
 import pytest
 
 from mesosctl.ansible.inventory import AnsibleInventory
+from mesosctl.inventory.load import load_inventory
 from mesosctl.model.ssh import SshClient
+from mesosctl.operations.access.host_trust import find_hosts_without_keys, trust_hosts
 from mesosctl.transport import LoginMethod, TransportError, login_answers
 from mesosctl.transport.bastions import share_bastions
 from mesosctl.transport.host_key_scan import State, scan
 from mesosctl.transport.prompts import share_prompts
-from mesosctl.transport.ssh import SingleKeyTransport, TransportWithoutClusterKey
+from mesosctl.transport.ssh import SingleKeyTransport, SshTransport, TransportWithoutClusterKey
 from tests import processes
 from tests.integration.company_logins import CODE_PROMPT, CODES, get_ticket, kerberos_realm, make_sshd_with_codes
 from tests.integration.sshd import SSHD, make_cluster, make_key, secret, user
@@ -67,6 +70,12 @@ def count_wrong_answers(server):
 def trust(tmp_path, server):
     with (tmp_path / "state/known_hosts").open("a") as file:
         file.write(f"[127.0.0.1]:{server.port} {server.public_key}\n")
+
+
+def encrypt_copy(key, copy):
+    shutil.copy(key, copy)
+    subprocess.run(["ssh-keygen", "-q", "-p", "-a", "1", "-N", "open sesame", "-f", copy], check=True)
+    return copy
 
 
 def list_ssh_processes(parent):
@@ -158,6 +167,32 @@ class TestOneTimeCodes:
             findings = scan(make_cluster(tmp_path / "state", host), [host])
         assert [found.state for found in findings] == [State.UNKNOWN, State.UNREACHABLE]
 
+    def test_a_chain_of_bastions_is_trusted_with_one_code_each(self, transport, with_codes, make_sshd, key, tmp_path):
+        bastions, target = [with_codes("outer"), with_codes("inner")], make_sshd("target")
+        outer, inner = (f"{USER}@127.0.0.1:{bastion.port}" for bastion in bastions)
+        path = tmp_path / "inventory.yaml"
+        path.write_text(
+            "hosts: {h: {address: 127.0.0.1, roles: [zookeeper, master, agent]}}\n"
+            f"ssh: {{port: {target.port}, key: {key}, jump: '{outer},{inner}'}}\n"
+        )
+        rounds = []
+
+        def confirm(plan):
+            rounds.append(([decision.server.host for decision in plan.decisions], len(asked)))
+
+        cluster = load_inventory(path)
+        with typing(CODES[0], CODES[0]) as asked, share_bastions():
+            assert trust_hosts(cluster, cluster.hosts, confirm=confirm, replace=[inner]).trusts_all
+            cluster = load_inventory(path)
+            with closing(SshTransport(cluster)) as trusting:
+                assert output(trusting, cluster.hosts[0]) == ["root"]
+        assert rounds == [([outer], 0), ([inner], 1), (["h"], 2)]
+        assert find_hosts_without_keys(cluster, cluster.hosts) == []
+
+        path.write_text(path.read_text().replace(outer, f"127.0.0.1:{free_port()}"))
+        cluster = load_inventory(path)
+        assert find_hosts_without_keys(cluster, cluster.hosts) == list(cluster.hosts), "the new bastion is unknown"
+
     def test_a_code_completes_the_proof_of_a_key_but_cannot_replace_it(self, transport, with_codes, key, tmp_path):
         host = with_codes().host("h", user=USER)
         either = with_codes("either", methods="publickey keyboard-interactive").host("either", user=USER)
@@ -180,6 +215,32 @@ class TestKeys:
         with ssh_agent(tmp_path / "agent", *others, key, confirm_with=confirm):
             assert output(transport(), make_sshd("one").host("h", connect_timeout=2)) == ["root"]
         assert (tmp_path / "confirmations").read_text() == "\n"
+
+    @pytest.mark.parametrize("is_in_agent", [True, False])
+    def test_the_configured_key_comes_before_the_agents(self, transport, make_sshd, key, tmp_path, is_in_agent):
+        server = make_sshd("one", options="LogLevel VERBOSE")
+        configured = encrypt_copy(key, tmp_path / "locked") if is_in_agent else key
+        (tmp_path / "home/.ssh/config").write_text(f"IdentityAgent {tmp_path}/agent\n")
+        with ssh_agent(tmp_path / "agent", make_key(tmp_path / "other"), *[key] * is_in_agent):
+            assert output(transport(), server.host("h", key=configured)) == ["root"]
+        assert "Failed publickey" not in server.log
+
+    def test_the_agents_keys_follow_a_refused_key_and_precede_the_password(self, transport, make_sshd, key, tmp_path):
+        server = make_sshd("one")
+        host = server.host("h", key=make_key(tmp_path / "other"), password=secret("outdated"))
+        (tmp_path / "home/.ssh/config").write_text(f"IdentityAgent {tmp_path}/agent\n")
+        with ssh_agent(tmp_path / "agent", key):
+            assert output(transport(), host) == ["root"]
+        assert count_wrong_answers(server) == 0
+
+    def test_a_refused_key_in_the_agent_needs_no_passphrase(self, transport, make_sshd, tmp_path):
+        other = make_key(tmp_path / "other")
+        host = make_sshd("one").host("h", user=USER, key=encrypt_copy(other, tmp_path / "locked"))
+        (tmp_path / "home/.ssh/config").write_text(f"IdentityAgent {tmp_path}/agent\n")
+        with ssh_agent(tmp_path / "agent", other):
+            assert "ssh-add" not in failure(transport(), host).fix
+            with typing(PASSWORD):
+                assert output(transport(), host) == [USER]
 
     def test_an_expired_certificate_is_called_expired(self, transport, make_sshd, tmp_path):
         authority, mine = make_key(tmp_path / "authority"), make_key(tmp_path / "mine")
@@ -272,6 +333,32 @@ class TestChoiceOfClient:
         )
         assert "publickey" not in server.log
 
+    def test_paramiko_reaches_the_agents_other_keys_despite_identities_only(self, transport, make_sshd, key, tmp_path):
+        first, last = make_key(tmp_path / "first"), make_key(tmp_path / "last")
+        host = make_sshd("one", options="MaxAuthTries 1").host("h", key=encrypt_copy(last, tmp_path / "locked"))
+        (tmp_path / "home/.ssh/config").write_text(f"IdentityAgent {tmp_path}/agent\nIdentitiesOnly yes\n")
+        with ssh_agent(tmp_path / "agent", first, key, last):
+            assert output(transport(), host) == ["root"]
+
+    def test_the_keychain_of_macos_comes_before_a_prompt(self, transport, make_sshd, key, tmp_path, monkeypatch):
+        """A wrapper that adds the unlocked key takes the place of Apple's `ssh`."""
+        wrapper, keychain = tmp_path / "ssh", Path(shutil.copy(key, tmp_path / "keychain"))
+        wrapper.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -i {keychain} "$@"\n')
+        wrapper.chmod(0o700)
+        host = make_sshd("one").host("h", key=encrypt_copy(key, tmp_path / "locked"))
+        (tmp_path / "home/.ssh/config").write_text("IgnoreUnknown UseKeychain\nUseKeychain yes\n")
+        monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+        assert failure(transport(), host).cause == "passphrase"
+
+        monkeypatch.setattr("platform.system", lambda: "Darwin")
+        with typing():
+            assert output(transport(), host) == ["root"]
+
+        keychain.unlink()
+        assert failure(transport(), host).cause == "passphrase"
+        with typing("open sesame"):
+            assert output(transport(), host) == ["root"]
+
     def test_without_ssh(self, transport, make_sshd, key, monkeypatch, tmp_path):
         server = make_sshd("one")
         monkeypatch.setenv("PATH", str(tmp_path))
@@ -329,14 +416,23 @@ class TestChoiceOfClient:
         eventually(lambda: not processes.is_alive(ssh) and not folder.exists())
 
 
-def run_ssh_command(tmp_path, host, **environment):
-    """Return whom the command line of `mesosctl ssh` logs in as."""
+def run_ssh_command(tmp_path, host, arguments=("id -un",), **environment):
+    """Return what the command line of `mesosctl ssh` prints, which by default is the user."""
     config = tmp_path / "home/.ssh/config"
     host = replace(host, ssh=replace(host.ssh, config=config))
     inventory = AnsibleInventory(make_cluster(tmp_path / "state", host))
     inventory.write_known_hosts()
-    command = [*inventory.ssh_command(host), "id -un"]
+    command = inventory.ssh_command(host, *arguments)
     return subprocess.check_output(command, text=True, env=os.environ | environment, stdin=subprocess.DEVNULL).strip()
+
+
+def test_a_remote_command_applies_only_if_the_ssh_command_has_none(transport, make_sshd, key, tmp_path):
+    server = make_sshd("one")
+    trust(tmp_path, server)
+    (tmp_path / "home/.ssh/config").write_text("RemoteCommand echo configured\n")
+    host = server.host("h", key=key, jump=f"127.0.0.1:{server.port}")
+    assert run_ssh_command(tmp_path, host, ["-e", "none", "id", "-un"]) == "root"
+    assert run_ssh_command(tmp_path, host, ["-e", "none"]) == "configured"
 
 
 def make_askpass(tmp_path, code):
