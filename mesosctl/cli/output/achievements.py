@@ -26,8 +26,9 @@ def format_achievements(report: Report) -> Iterator[str]:
 
     done = []
     for heading, lines in collect_sections(succeeded, Status.CHANGED).items():
-        if isinstance(heading, Topic):
-            done += condense_lines([replace(line, details={}) for line in lines if not line.starts_service])
+        # The other headings are stages, whose changes have no words for users.
+        if isinstance(heading, Topic) and heading is not Topic.SERVICES:
+            done += condense_lines(lines)
     if len(done) <= MAX_DONE_LINES:
         yield from (f"Done: {line.text} {line.format_hosts(report)}" for line in done)
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.cli.output.phrases import describe_change, format_on_hosts, get_added_kind
 from mesosctl.model.purpose import UNMENTIONED, Brief, Topic
-from mesosctl.model.report import Action, Report, Result, Status, Verb
+from mesosctl.model.report import Report, Result, Status, Verb
 
 _BLOCK_RESOURCE = re.compile(r"block \S+ in (.+)")
 
@@ -29,8 +29,6 @@ class PlanLine:
     """The short form of each subject. A line without them is never shortened."""
     varies_by_host: bool = False
     """Whether some subjects apply to only some of the hosts."""
-    starts_service: bool = False
-    """Whether the line starts, restarts or enables a service."""
 
     @property
     def text(self) -> str:
@@ -83,9 +81,7 @@ def _begin_line(result: Result, phrase: str, subject: str) -> PlanLine:
     else:
         # Without a purpose's words, only new packages, new users and enabled services have a subject.
         brief = Brief(phrase, subject) if subject else None
-
-    starts_service = bool(result.actions & {Action.START, Action.RESTART, Action.ENABLE})
-    return PlanLine(phrase, [subject], briefs=[brief] if brief else [], starts_service=starts_service)
+    return PlanLine(phrase, [subject], briefs=[brief] if brief else [])
 
 
 def _word_change(result: Result) -> tuple[str, list[str]]:

@@ -65,9 +65,16 @@ def test_a_change_to_the_whole_host_is_not_hidden_in_the_configuration_of_the_cl
             assert resource.purpose.topic in (Topic.ACCESS, Topic.SYSTEM), f"{resource.id} needs its own purpose"
 
 
+def test_only_the_setting_itself_promises_live_restore(resources):
+    """The host may leave the setting to the owner of daemon.json, and still get the other files."""
+    promising = {resource.id for resource in resources if "live-restore" in resource.purpose.action}
+    assert promising <= {"live-restore in /etc/docker/daemon.json"}
+
+
 def test_an_authorized_key_says_whose_account_it_opens(resources):
     keys = [resource for resource in resources if getattr(resource, "path", "").endswith("/authorized_keys")]
     assert keys
     for resource in keys:
         assert resource.purpose.topic is Topic.ACCESS
+        assert not resource.purpose.brief, "a long plan would hide it"
         assert "log in as" in resource.purpose.action, resource.id
