@@ -2,7 +2,8 @@
 
 A command such as `bootstrap` (`setup/bootstrap.py`) does three things:
 
-1. It creates a `Session`. That reads the inventory, applies --limit and asks for passwords. No host is contacted yet.
+1. It creates a `Session`. That reads the inventory, applies --limit and asks for passwords. Hosts are contacted only
+   if the cluster seems to have a new name.
 2. It creates an operation, which decides what to change, and a view (`view.py`), which decides what to print.
 3. It passes both to `Session.perform`, and returns the exit code. `perform` calls the runner (`operations/runner.py`),
    which locks the hosts, gathers their facts, plans, checks, asks and applies.
@@ -48,6 +49,7 @@ from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.renamed_cluster import FolderChange, finish_renaming, follow_renaming
 from mesosctl.inspection.seen_certificates import record_certificate_expiry
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.resolve import resolve_cluster
@@ -101,6 +103,7 @@ class Session(Events):
         self._stages = stages
         self._bundle = bundle
 
+        self._former_state_dir: Path | None = None
         self._has_printed_name = False
         self._has_caught_up = False
         self._dry_run_documents: list[Fields] = []
@@ -110,6 +113,7 @@ class Session(Events):
             inventory = load_and_print_warnings(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
         self.context = self._create_context(resolve_cluster(inventory))
         ask_passwords(options)
+        self._change_state_folder(follow_renaming(self.cluster))
 
     @property
     def cluster(self) -> Cluster:
@@ -148,6 +152,8 @@ class Session(Events):
             # The runner calls `show` with the checked plan, just before it asks the operator.
             context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
             done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=presenter.show_plan)
+            if self._former_state_dir and not dry_run:
+                self._change_state_folder(finish_renaming(self.cluster))
             presenter.show_result(done.plan, done.outcome)
         return presenter.conclude()
 
@@ -184,6 +190,7 @@ class Session(Events):
             require_secrets=self._requires_secrets,
             uses_proxy=self._uses_proxy,
             copies_secrets=self._copies_secrets,
+            state_dir=self._former_state_dir,
         )
         self.context = replace(self._create_context(resolve_cluster(cluster)), open_apis=self.context.open_apis)
 
@@ -205,6 +212,14 @@ class Session(Events):
         if newest := catch_up(self.cluster):
             self.reload()
         return newest
+
+    def _change_state_folder(self, change: FolderChange | None) -> None:
+        if not change:
+            return
+        if change.note:
+            self.warn(f"note: {change.note}")
+        self._former_state_dir = change.state_dir
+        self.reload()
 
     def _ensure_own_state_folder(self) -> None:
         """Make sure that the cluster does not share its local folder of keys and passwords with another cluster.

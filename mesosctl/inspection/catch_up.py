@@ -58,7 +58,7 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
     because the calling command will run into the same problem and report it.
     """
     cluster = resolve_cluster(declared)
-    facts = _gather_facts(cluster, identity.servers(cluster))
+    facts = gather_verified_facts(cluster, identity.servers(cluster))
     if not facts:
         return None
 
@@ -82,7 +82,7 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
     """
     cluster = resolve_cluster(declared)
     # Ask the hosts only if the folder looks like another cluster's.
-    facts = _gather_facts(cluster, cluster.hosts) if folder.may_belong_to_other_cluster(cluster) else {}
+    facts = gather_verified_facts(cluster, cluster.hosts) if folder.may_belong_to_other_cluster(cluster) else {}
     if not folder.must_move(cluster, facts):
         return ""
 
@@ -102,7 +102,7 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
     return f"{note}. They will be new, unless you first run: mesosctl state import FILE"
 
 
-def _gather_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
+def gather_verified_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
     """Return the facts of the hosts, by host name.
 
     A host is left out if it does not answer, or if its SSH host key cannot be verified.

@@ -35,7 +35,9 @@ _OPERATORS_KEY = ("mesos", "authentication", "operators")
 """The path of the key that decides which requests to Mesos need a credential: "none", "changes" or "all"."""
 
 
-def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
+def assemble_cluster(
+    values: dict[str, Any], path: Path, reader: SettingsReader, state_dir: Path | None = None
+) -> DeclaredCluster:
     """Return the cluster that the valid `values` of the inventory at `path` describe.
 
     The cluster is built even if some values are missing, so that the later checks can examine the rest. If `reader` has
@@ -57,7 +59,7 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     )
 
     # Find the cluster's state folder on this machine.
-    folder = _find_state_folder(name, path, ssh, values_by_host)
+    folder = state_dir or _find_state_folder(name, path, ssh, values_by_host)
     _check_format(ClusterState(folder), reader)
     known_hosts = _load_known_hosts(folder, reader)
 

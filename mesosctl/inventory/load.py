@@ -55,7 +55,12 @@ class Loaded:
 
 
 def load_inventory(
-    path: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
+    path: Path,
+    *,
+    require_secrets: bool = True,
+    uses_proxy: bool = True,
+    copies_secrets: bool = True,
+    state_dir: Path | None = None,
 ) -> DeclaredCluster:
     """Return the cluster that an inventory declares, or raise InvalidInventory with every problem.
 
@@ -66,8 +71,12 @@ def load_inventory(
         require_secrets=False   any secret may be missing
         uses_proxy=False        the proxy's password may be missing
         copies_secrets=False    secrets that are only copied to hosts, such as a registry's password, may be missing
+
+    `state_dir` replaces the state folder that the cluster's name selects. It is for a cluster that is being renamed.
     """
-    loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
+    loaded = read(
+        path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets, state_dir=state_dir
+    )
     if loaded.cluster is None:
         raise InvalidInventory(path, loaded.problems)
     return loaded.cluster
@@ -81,6 +90,7 @@ def read(
     uses_proxy: bool = True,
     copies_secrets: bool = True,
     warns_if_open: bool = False,
+    state_dir: Path | None = None,
 ) -> Loaded:
     """Read an inventory like `load_inventory`, but return its errors and warnings instead of raising.
 
@@ -104,6 +114,7 @@ def read(
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
         warns_if_open=warns_if_open,
+        state_dir=state_dir,
     )
 
 
@@ -116,6 +127,7 @@ def read_bytes(
     uses_proxy: bool = True,
     copies_secrets: bool = True,
     warns_if_open: bool = False,
+    state_dir: Path | None = None,
     hosts_without_role: Mapping[str, str] = EMPTY_MAPPING,
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
@@ -134,7 +146,9 @@ def read_bytes(
         find_nested_key=find_ssh_key,
     )
     source = Source(path, data, reader)
-    cluster = _parse_cluster(source.text, path, reader, hosts_without_role) if source.text is not None else None
+    cluster = (
+        _parse_cluster(source.text, path, reader, hosts_without_role, state_dir) if source.text is not None else None
+    )
     if cluster and warns_if_open:
         warn_of_missing_passwords(cluster, reader)
 
@@ -154,6 +168,7 @@ def read_bytes(
             uses_proxy=uses_proxy,
             copies_secrets=copies_secrets,
             hosts_without_role=hosts_without_role,
+            state_dir=state_dir,
         )
 
         errors = {finding.message for finding in found_problems if finding.severity is Severity.ERROR}
@@ -173,7 +188,7 @@ def read_bytes(
 
 
 def _parse_cluster(
-    text: str, path: Path, reader: SettingsReader, roleless_hosts: Mapping[str, str]
+    text: str, path: Path, reader: SettingsReader, roleless_hosts: Mapping[str, str], state_dir: Path | None
 ) -> DeclaredCluster | None:
     """Parse, assemble and check an inventory, and report its problems to the reader.
 
@@ -202,7 +217,7 @@ def _parse_cluster(
             **{name: {"address": roleless_hosts[name]} for name in roleless_hosts},
         }
 
-    cluster = assemble_cluster(values, path, reader)
+    cluster = assemble_cluster(values, path, reader, state_dir)
     check_cluster(cluster, reader)
     check_unmanaged_files(cluster, reader)
     # Add what earlier commands have found out about the hosts, and have saved in the cluster's state folder.

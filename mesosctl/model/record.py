@@ -18,7 +18,7 @@ A host's *route* is its address together with the way that SSH takes to the host
 from __future__ import annotations
 
 import functools
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
@@ -30,6 +30,7 @@ from mesosctl.model.state import (
     is_inventory_listed,
     list_folders_named,
     read_lines_or_empty,
+    state_home,
 )
 from mesosctl.model.vault import IssuedCertificate, Revocation, drop_revoked, merge_revocations
 from mesosctl.support.frozen import frozen
@@ -257,6 +258,14 @@ def read_cached(state: ClusterState) -> Record | None:
     return parse_record("".join(read_lines_or_empty(state.record)))
 
 
+def list_cached_records() -> Iterator[tuple[ClusterState, Record]]:
+    """Yield each state folder on this machine that has a cached record, with that record."""
+    for path in sorted(state_home().glob(f"*/{ClusterState(Path()).record.name}")):
+        state = ClusterState(path.parent)
+        if record := read_cached(state):
+            yield state, record
+
+
 def read_known_routes(state: ClusterState) -> set[str]:
     """Return the routes to all hosts that a state folder knows of, from its `members` file and its cached record."""
     record = read_cached(state)
@@ -268,14 +277,15 @@ def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> Clust
 
     `routes` are the routes to the inventory's hosts. The folder that knows most of these routes wins. In a tie, the
     first choice is a folder that `mesosctl state import` has filled for this inventory. The second choice is a folder
-    that this inventory has used before.
+    that this inventory has used before, and among those, one whose cluster has not been reset.
     """
 
-    def score_folder(state: ClusterState) -> tuple[int, bool, bool]:
+    def score_folder(state: ClusterState) -> tuple[int, bool, bool, bool]:
         # Each of these two files lists paths of inventories.
         is_imported = is_inventory_listed(inventory, state.imported)
         is_used = is_inventory_listed(inventory, state.inventories)
-        return len(read_known_routes(state) & routes), is_imported, is_used
+        shared_routes = len(read_known_routes(state) & routes)
+        return shared_routes, is_imported, is_used, bool(shared_routes) and is_used and state.record.exists()
 
     return max(list_folders_named(name), key=score_folder)
 

@@ -49,6 +49,16 @@ class ClusterState:
     folder: Path
 
     @property
+    def cluster_name(self) -> str:
+        """The folder's name without a suffix such as `+2`."""
+        return self.folder.name.partition("+")[0]
+
+    @property
+    def superseded(self) -> Path:
+        """A marker in the folder that a renamed cluster has left. It contains the path of the next folder."""
+        return self.folder / ".superseded"
+
+    @property
     def format(self) -> Path:
         """The version number of the folder's layout.
 

@@ -116,7 +116,7 @@ class ClusterReader:
         `text` is an edited version of the inventory, the YAML file that describes the cluster. The new cluster gets the
         keys and secrets that this machine has now.
         """
-        loaded = read_bytes(self._add_cluster_name(text), self.cluster.path)
+        loaded = read_bytes(self._add_cluster_name(text), self.cluster.path, state_dir=self.cluster.state_dir)
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
 

@@ -10,7 +10,6 @@ from __future__ import annotations
 import ipaddress
 import json
 import re
-import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -184,13 +183,9 @@ def test_the_lock_of_a_lost_control_machine_is_released(running):
 
 
 def test_a_cluster_is_renamed_with_a_copy_of_its_folder(running):
-    keys = {name: [running.sh(name, "cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub").strip()] for name in ROLES}
-    for name in ROLES:  # the trusted ones are in the folder of the old name
-        running.edit(lambda document, name=name: document["hosts"][name].update(host_keys=keys[name]))
     for name in ("renamed", running.lab.name):
         running.edit(lambda document, name=name: document.update(name=name))
-        [(old, new)] = re.findall(r"copy the files of (\S+) to (\S*\w)", refusal(running, "cluster-name", *BOOTSTRAP))
-        shutil.copytree(old, new, dirs_exist_ok=True)
+        assert "To rename the cluster, accept this" in refusal(running, "cluster-name", *BOOTSTRAP)
         running.mesosctl(*BOOTSTRAP, "--accept", "cluster-name")
     assert_healthy(running)
 

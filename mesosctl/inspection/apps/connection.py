@@ -143,6 +143,7 @@ class ClusterConnection(ClusterApis):
         is not secured, or if the user has supplied the CA with `--ca-file`.
         """
         from mesosctl.inspection.catch_up import catch_up, separate_state_folder
+        from mesosctl.inspection.renamed_cluster import follow_renaming
         from mesosctl.inventory.load import load_inventory
 
         if self._ca_file or not cluster.vault:
@@ -152,6 +153,9 @@ class ClusterConnection(ClusterApis):
         # Several threads may get here at once, because the agents are contacted in parallel.
         with self._refresh_lock:
             if not self._refreshed_cluster:
+                if change := follow_renaming(cluster):
+                    reload = functools.partial(reload, state_dir=change.state_dir)
+                    cluster = reload()
                 # If the state folder belongs to another cluster with the same name, our cluster first gets a folder of
                 # its own.
                 has_new_folder = bool(separate_state_folder(cluster))

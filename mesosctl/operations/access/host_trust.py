@@ -152,7 +152,7 @@ def trust_hosts(
             return TrustPlan(cluster, decisions)
 
         # If a bastion is also a host of the cluster, the loaded inventory still has its previous key.
-        cluster = load_inventory(cluster.path, require_secrets=False)
+        cluster = load_inventory(cluster.path, require_secrets=False, state_dir=cluster.state_dir)
         decided = {(decision.server.address, decision.server.port) for decision in decisions if decision.server.key}
         scans = scan(cluster, _adopt_system_ssh_config([cluster.host(name) for name in waiting], replace))
         scans = [server for server in scans if server.host in waiting or (server.address, server.port) not in decided]

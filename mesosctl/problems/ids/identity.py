@@ -12,7 +12,7 @@ IDS = (
         meaning="The hosts belong to a cluster with a different `name` from the one in the inventory. You may be "
         "using the wrong inventory, or the wrong addresses.",
         advice="If these are the right hosts, write the name from the message into the inventory. To [rename the "
-        "cluster](../hosts.md#rename-a-cluster), follow the message and add `--accept cluster-name`.",
+        "cluster](../hosts.md#rename-a-cluster), add `--accept cluster-name`.",
     ),
     declare(
         IdKind.REFUSAL,

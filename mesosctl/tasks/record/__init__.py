@@ -11,6 +11,7 @@ the CA's private key is on no host.
     revision      plans the next revision of the record, and the resources that store it
     cache         keeps the control machine's copy, for commands that contact no server
     folder        separates the local state of two clusters that have the same name
+    renaming      copies the local state of a renamed cluster
 
 `recall` and `certificates` are steps of `mesosctl.inventory.resolve.resolve_cluster`.
 

@@ -28,6 +28,7 @@ from mesosctl.model.record import (
     find_diverged_copies,
     find_folder_with_id,
     format_record,
+    list_cached_records,
     merge_records,
     read_cached,
     read_known_routes,
@@ -89,6 +90,7 @@ def store_record(cluster: Cluster, record: Record, has_system_route: RouteCheck)
         # `mesosctl state import` leaves this marker file. The marker is valid only until mesosctl next contacts the
         # cluster, which has now happened.
         state.imported.unlink(missing_ok=True)
+        state.superseded.unlink(missing_ok=True)  # a former name's folder is in use again
 
 
 def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
@@ -141,10 +143,16 @@ def store_learned(cluster: Cluster) -> None:
 
 
 def delete_record(cluster: Cluster) -> None:
-    """Delete the cached record after a reset of all hosts, so that another cluster can use the same name."""
-    state = ClusterState(cluster.state_dir)
-    with lock_state_folder(state):
-        state.record.unlink(missing_ok=True)
+    """Delete the cached record after a reset of all hosts, so that another cluster can use the same name.
+
+    The folders of the cluster's former names lose their copies too, or they would pass for a second cluster.
+    """
+    own = ClusterState(cluster.state_dir)
+    copies = (state for state, record in list_cached_records() if cluster.record and record.id == cluster.record.id)
+    for state in {own, *copies}:
+        with lock_state_folder(state):
+            state.record.unlink(missing_ok=True)
+            state.superseded.unlink(missing_ok=True)
 
 
 def read_machine_token(cluster: Cluster, *, create: bool = False) -> str:

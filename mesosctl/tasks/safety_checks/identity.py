@@ -24,7 +24,8 @@ from dataclasses import dataclass, field
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import parse_server_addresses
 from mesosctl.model import Cluster, folders
-from mesosctl.model.record import find_likeliest_folder
+from mesosctl.model.record import find_likeliest_folder, merge_records, read_cached
+from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.text import list_some
@@ -264,23 +265,40 @@ def _check_swapped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _check_cluster_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse hosts that have recorded another cluster name than the inventory's."""
-    recorded = {
-        name: host_facts.identity.record.name for name, host_facts in facts.items() if host_facts.identity.record
-    }
-    for other_name in sorted(set(recorded.values()) - {cluster.name}):
-        former_state = find_likeliest_folder(other_name, folders.collect_routes(cluster.hosts), cluster.path)
-        fix = (
-            "check the inventory and the addresses in it. To rename the cluster, first copy the files of "
-            f"{former_state.folder} to {cluster.state_dir}"
-        )
+    """Refuse hosts that have recorded another cluster name than the inventory's.
+
+    Once the servers' record has the new name, a host of that cluster has merely missed the renaming, and passes.
+    """
+    server_records = recall.list_server_records(cluster, facts)
+    record = merge_records(server_records) if server_records else None
+
+    hosts_by_name: dict[str, list[str]] = {}
+    for host, host_facts in facts.items():
+        identity_file = host_facts.identity.record
+        if not identity_file or identity_file.name == cluster.name:
+            continue
+        if not (record and record.name == cluster.name and record.id == identity_file.id):
+            hosts_by_name.setdefault(identity_file.name, []).append(host)
+
+    for other_name, hosts in sorted(hosts_by_name.items()):
+        cached = read_cached(ClusterState(cluster.state_dir))
+        is_folder_taken = bool(cached and record and cached.id != record.id)
         if cluster.origins.is_unnamed:
             fix = f"if these are the right hosts, write `name: {other_name}` into the inventory"
+        else:
+            advice = _advise_on_renaming(cluster, other_name, is_folder_taken=is_folder_taken)
+            fix = f"check the inventory and the addresses in it. To rename the cluster, {advice}"
 
-        yield Problem(
-            CLUSTER_NAME,
-            tuple(host for host, name in recorded.items() if name == other_name),
-            f"belongs to the cluster {other_name}, but the inventory describes {cluster.name}",
-            fix,
-            may_be_accepted=True,
-        )
+        what = f"belongs to the cluster {other_name}, but the inventory describes {cluster.name}"
+        yield Problem(CLUSTER_NAME, tuple(hosts), what, fix, may_be_accepted=not is_folder_taken)
+
+
+def _advise_on_renaming(cluster: Cluster, former_name: str, *, is_folder_taken: bool) -> str:
+    if is_folder_taken:
+        return f"choose another name, because {cluster.state_dir} has the keys of another cluster"
+
+    # A command has already switched to the former folder, unless that has no id to check. Ansible never switches.
+    former = find_likeliest_folder(former_name, folders.collect_routes(cluster.hosts), cluster.path)
+    if former.folder.exists() and not ClusterState(cluster.state_dir).record.exists():
+        return f"first copy the files of {former.folder} to {cluster.state_dir}"
+    return "accept this. Its services will restart, and it keeps its keys and passwords"

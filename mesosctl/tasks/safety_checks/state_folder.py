@@ -67,7 +67,7 @@ def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
         other_state = ClusterState(path.parent)
         fix_by_secret = dict(_find_shared_secrets(state, other_state)) if other_state != state else {}
-        if not fix_by_secret or not record:
+        if not fix_by_secret or not record or other_state.superseded.exists():
             continue
 
         other_record = read_cached(other_state)

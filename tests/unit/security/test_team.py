@@ -2,7 +2,6 @@
 
 import io
 import re
-import shutil
 import ssl
 from dataclasses import replace
 from datetime import timedelta
@@ -317,16 +316,6 @@ def test_clusters_that_share_secrets_are_reported_and_can_be_separated(team):
     assert "the same" not in anna.run("plan").text
 
 
-def test_the_advice_for_a_new_name_leads_out(team):
-    team.anna.check_out(inventory(name="live"))
-    [(old, new)] = re.findall(r"copy the files of (\S+) to (\S*\w)", refused(team, team.anna, "bootstrap -y"))
-    shutil.copytree(old, new, dirs_exist_ok=True)
-    before = secrets_on(team, "s1")
-    team.anna.run("bootstrap -y --accept cluster-name")
-    assert secrets_on(team, "s1") == before
-    assert "the same" not in team.anna.run("plan").text
-
-
 def test_the_advice_for_secrets_that_no_master_shares_leads_out(team):
     for name in SERVERS:
         del team.hosts[name].resources[RESOURCE_NAMES[PASSWORDS]]
@@ -404,7 +393,9 @@ def test_app_commands_follow_a_rotation(team, monkeypatch):
     assert Login(OPERATOR, current.passwords[OPERATOR]).header.encode() in sent[0]
 
 
-@pytest.mark.parametrize("step", [(load, "load_inventory"), (catch_up, "_gather_facts")], ids=["reading", "asking"])
+@pytest.mark.parametrize(
+    "step", [(load, "load_inventory"), (catch_up, "gather_verified_facts")], ids=["reading", "asking"]
+)
 def test_a_clone_uses_the_secrets_that_a_parallel_command_has_just_stored(team, monkeypatch, step):
     """Without stored secrets, reading the inventory makes up new ones."""
     original = getattr(*step)
