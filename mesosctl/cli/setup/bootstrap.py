@@ -39,10 +39,10 @@ from mesosctl.model.report import Action, Report, Status
 from mesosctl.model.shared_files import advise_on_shared_files
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
-from mesosctl.operations.setup.rename import RenamingBootstrap, is_renaming_intended
 from mesosctl.operations.setup.reset import Reset, ResetPlan
 from mesosctl.operations.upgrade.canary import Upgraded
 from mesosctl.support.text import host_list, versions_text
+from mesosctl.tasks.record.renaming import is_renaming_intended
 
 
 @click.command(short_help="Install and configure the hosts as the inventory describes.")
@@ -94,8 +94,12 @@ def bootstrap(
         require_operator()
         trust_new_hosts(session)
 
-    operation_class = RenamingBootstrap if is_interactive and is_renaming_intended(session.cluster) else Bootstrap
-    operation = operation_class("plan" if dry_run else "bootstrap", use_canary=not no_canary, preflight=is_interactive)
+    operation = Bootstrap(
+        "plan" if dry_run else "bootstrap",
+        use_canary=not no_canary,
+        preflight=is_interactive,
+        offers_renaming=is_interactive and is_renaming_intended(session.cluster),
+    )
     view = BootstrapView(session, yes=yes, diff=diff)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 

@@ -39,6 +39,7 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.firewall import open_cluster
 from mesosctl.tasks.network.hosts_file import has_line
 from mesosctl.tasks.safety_checks import authority, edition, state_folder
+from mesosctl.tasks.safety_checks.identity import CLUSTER_NAME
 from mesosctl.tasks.selinux import describe_mode_change
 from mesosctl.tasks.ssh.policy import uses_operator_key
 
@@ -82,6 +83,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     """Whether a new version of Mesos or ZooKeeper is first tried on a "canary" host, before the others get it."""
     preflight: bool = False
     """Whether new hosts must first pass the checks of `mesosctl check`. `--yes` turns this off."""
+    offers_renaming: bool = False
+    """Whether the question also asks for consent to a new name, for which a script needs `--accept cluster-name`."""
     may_shrink = True
     """Accept an inventory in which only one of the cluster's servers is left.
 
@@ -90,10 +93,17 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     shows_left_out = True
     """Tell the operator about default settings that cannot be applied to this cluster."""
 
+    def __post_init__(self) -> None:
+        if self.offers_renaming:
+            self.waived_checks = (CLUSTER_NAME,)
+
     def plan(self, context: ClusterReader) -> BootstrapPlan:
         """Return a plan with one step for each stage. Only its dry run will show what those steps change."""
         steps = operator_key.add_key_removal(context, workflow.build_bootstrap_steps(context.limit))
-        plan = plan_steps(context, steps, "Make these changes?")
+        cluster, question = context.cluster, "Make these changes?"
+        if self.offers_renaming and cluster.record:
+            question = f"Rename the cluster {cluster.record.name} to {cluster.name}, and make these changes?"
+        plan = plan_steps(context, steps, question)
         return BootstrapPlan(**plan.fields(), lost_data=_find_loss_to_announce(context))
 
     def check(self, plan: BootstrapPlan, context: ClusterReader) -> None:

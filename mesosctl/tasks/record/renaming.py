@@ -39,8 +39,13 @@ def list_former_folders(cluster: DeclaredCluster) -> list[tuple[ClusterState, Re
     return sorted(candidates, key=lambda candidate: candidate[1].revision, reverse=True)
 
 
-def uses_former_folder(cluster: DeclaredCluster) -> bool:
-    return ClusterState(cluster.state_dir).cluster_name != cluster.name
+def is_renaming_intended(cluster: DeclaredCluster) -> bool:
+    """Whether the cluster uses its former folder, and the name was changed in the cluster's own inventory.
+
+    A new name in another file is more likely a copy for a second cluster, whose addresses were not changed.
+    """
+    state = ClusterState(cluster.state_dir)
+    return state.cluster_name != cluster.name and is_inventory_listed(cluster.path, state.inventories)
 
 
 def copy_former_folder(cluster: DeclaredCluster, record: Record) -> ClusterState:
