@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 
 import click
 
+from mesosctl.cli.screen import get_line_width, wrap_text
 from mesosctl.inspection.proxy import proxy_routes
 from mesosctl.inspection.proxy.proxy_routes import Route, Way
 from mesosctl.support.text import host_list
@@ -38,13 +39,29 @@ def _format_route_table(routes: Sequence[Route], tools: Sequence[str]) -> Iterat
     tested_addresses = {route.address for route in routes}
     cells = {(route.tool, _choose_row_address(route, tested_addresses)): route for route in routes}
     addresses = list(dict.fromkeys(address for _, address in cells))
-    address_width = max(map(len, addresses), default=0) + 2
+    widths = {tool: len(tool) for tool in tools}
+    for route in routes:
+        widths[route.tool] = max(widths[route.tool], len(click.unstyle(_format_cell(route))))
 
-    yield f"  {'':<{address_width}}" + "".join(f"{tool:<9}" for tool in tools)
+    # If the terminal is narrow, the columns move closer. An address that still does not fit gets a line of its own.
+    longest = max(map(len, addresses), default=0)
+    room = get_line_width() - len("  ") - sum(widths.values())
+    gap = 2 if longest + 2 * len(tools) <= room else 1
+    address_width = max(0, min(longest, room - gap * len(tools)))
+
+    def format_row(address: str, texts: Sequence[str]) -> str:
+        row = f"  {address:<{address_width}}"
+        for tool, text in zip(tools, texts, strict=True):
+            row += " " * gap + text + " " * (widths[tool] - len(click.unstyle(text)))
+        return row.rstrip()
+
+    yield format_row("", tools)
     for address in addresses:
-        row = (_format_cell(cells.get((tool, address))) for tool in tools)
-        yield f"  {address:<{address_width}}{''.join(row)}".rstrip()
-    yield from _format_legend(routes)
+        fits = len(address) <= address_width
+        if not fits:
+            yield f"  {address}"
+        yield format_row(address if fits else "", [_format_cell(cells.get((tool, address))) for tool in tools])
+    yield from (wrap_text(line, indent=4) for line in _format_legend(routes))
 
 
 def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
@@ -54,13 +71,15 @@ def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
     a good reason: the tool cannot be configured for the declared route, and `route.excuse` explains why. `?` marks an
     unknown route.
     """
-    proxies = sorted({route.via for route in routes if route.via})
+    proxies = sorted({route.via for route in routes if route.via and not route.other_proxy})
     if proxies:
         yield f"  proxy: {', '.join(proxies)}"
     for excuse in sorted({route.excuse for route in routes if route.excuse}):
         excused = dict.fromkeys(route.tool for route in routes if route.excuse == excuse)
         yield f"  * declared as direct; {', '.join(excused)}: {excuse}"
-    if any(route.wrong for route in routes):
+    for tool, via in dict.fromkeys((route.tool, route.via) for route in routes if route.other_proxy):
+        yield click.style(f"  ! {tool} uses {via} instead of the inventory's proxy", fg="red")
+    if any(route.wrong and not route.other_proxy for route in routes):
         yield click.style("  ! not as declared", fg="red")
     if any(route.way is Way.UNKNOWN for route in routes):
         yield "  ? unknown: the Docker daemon is not running, or the host cannot isolate a tool from the network"
@@ -78,7 +97,7 @@ def _choose_row_address(route: Route, tested_addresses: Set[str]) -> str:
 def _format_cell(route: Route | None) -> str:
     """Return the coloured cell for a route, with one of the marks that `_format_legend` explains."""
     if route is None:
-        return f"{'':<9}"
+        return ""
     mark = "!" if route.wrong else "*" if route.excuse else ""
     text = "?" if route.way is Way.UNKNOWN else f"{route.way}{mark}"
-    return click.style(f"{text:<9}", fg="red" if route.wrong else COLOURS[route.way])
+    return click.style(text, fg="red" if route.wrong else COLOURS[route.way])

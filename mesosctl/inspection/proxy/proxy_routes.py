@@ -76,10 +76,14 @@ class Route:
     """The way that the inventory requires, or None if either way is acceptable."""
     excuse: str = ""
     """Why the program cannot be configured to take the required way, or "" if it can."""
+    other_proxy: bool = False
+    """Whether the program should use the inventory's proxy, but uses another one."""
 
     @property
     def wrong(self) -> bool:
-        """Whether the program does not take the declared way, and has no excuse for that."""
+        """Whether the program uses another proxy, or does not take the declared way and has no excuse for that."""
+        if self.other_proxy:
+            return True
         return self.declared is not None and self.way not in (self.declared, Way.UNKNOWN) and not self.excuse
 
 
@@ -226,7 +230,29 @@ def parse_routes(
             declared = find_declared_way(cluster, host, probe.name, address)
             should_bypass_proxy = way is Way.PROXY and declared is Way.DIRECT
             excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if should_bypass_proxy else ""
-            yield Route(tool=probe.name, address=address, way=way, via=via, declared=declared, excuse=excuse)
+            other_proxy = way is declared is Way.PROXY and _is_other_proxy(cluster, host, probe, via)
+            yield Route(
+                tool=probe.name,
+                address=address,
+                way=way,
+                via=via,
+                declared=declared,
+                excuse=excuse,
+                other_proxy=other_proxy,
+            )
+
+
+def _is_other_proxy(cluster: Cluster, host: Host, probe: RouteProbe, via: str) -> bool:
+    """Return whether a program that mesosctl configures has connected to `via`, which is no proxy of the inventory."""
+    tool, _ = _find_probe(probe.name)
+    # For git://, `via` is a command.
+    if probe.uses_git_protocol or not tool.is_configured_on(cluster, host):
+        return False
+
+    # A program that cannot resolve the proxy's name does not print the port.
+    urls = [url for url in (cluster.proxy.http, cluster.proxy.https) if url]
+    spellings = {spelling.lower() for url in urls for spelling in (url.host, f"{url.host}:{url.port}")}
+    return re.sub(r"[][]", "", via).lower() not in spellings
 
 
 def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:

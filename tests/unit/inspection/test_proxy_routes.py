@@ -10,15 +10,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import click
 import pytest
 
+from mesosctl.cli.output import route_tables
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_settings
 from mesosctl.inspection.proxy.proxy_routes import (
+    Route,
     Way,
     find_declared_way,
     infer_way,
     list_default_addresses,
+    list_probes,
     parse_routes,
 )
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
@@ -192,12 +196,21 @@ class TestRead:
         assert found["git", "http://example.com/"].way is Way.UNKNOWN
 
     def test_a_wrong_way_counts_unless_the_tool_has_an_excuse(self) -> None:
-        via = "Connecting to 10.9.9.9:3128... failed"
+        via = "Connecting to proxy.corp:3128... failed"
         found = self.routes("m1", "tool wget", *(f"saw wget {address} {via}" for address in self.WEB))
         assert not found["wget", "http://example.com/"].wrong
         assert found["wget", "http://m1/"].wrong
         assert not found["wget", "http://10.7.7.7/"].wrong
         assert "only addresses, not networks" in found["wget", "http://10.7.7.7/"].excuse
+
+    @pytest.mark.parametrize(
+        ("via", "is_wrong"), [("proxy.corp", False), ("PROXY.corp:3128", False), ("proxy.corp:9", True), ("old", True)]
+    )
+    def test_another_proxy_is_wrong(self, via: str, is_wrong: bool) -> None:
+        route = self.routes("m1", "tool curl", f"saw curl {self.WEB[0]} via {via}")["curl", self.WEB[0]]
+        table = "\n".join(route_tables.format_route_tables({"m1": (frozenset({"curl"}), [route])}))
+        assert route.wrong is is_wrong
+        assert (f"curl uses {via} instead" in table) is is_wrong
 
     def test_docker_is_judged_by_its_own_account(self) -> None:
         settings = (
@@ -213,6 +226,18 @@ class TestRead:
 
     def test_a_docker_that_does_not_run_says_nothing(self) -> None:
         assert self.routes("a1", "tool docker")["docker", "http://m1/"].way is Way.UNKNOWN
+
+
+def test_the_table_of_all_tools_fits_80_columns(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(route_tables, "get_line_width", lambda: 80)
+    tools = frozenset(probe.name for probe in list_probes()) - {"dnf"}
+    short, long = "https://example.com/", "http://agent-17.rack-4.datacenter.corp.example/"
+    routes = [Route(tool=tool, address=address, way=Way.DIRECT) for tool in tools for address in (short, long)]
+
+    lines = [click.unstyle(line) for line in route_tables.format_route_tables({"m1": (tools, routes)})]
+    assert max(map(len, lines)) <= 80
+    cells = ["direct"] * len(tools)
+    assert [line.split() for line in lines[2:5]] == [[short, *cells], [long], cells]
 
 
 class TestSettings:
