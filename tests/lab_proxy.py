@@ -14,7 +14,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlsplit
 
+from mesosctl.distribution.debian import find_mirrors
 from mesosctl.lab import Lab
 from tests.ports import free_port
 from tests.waiting import eventually, is_listening
@@ -22,6 +24,8 @@ from tests.waiting import eventually, is_listening
 USER = "mesos"
 PATIENCE = 60.0
 """Seconds until the proxy must listen."""
+MIRRORS = sorted({str(urlsplit(url).hostname) for url in find_mirrors("debian")})
+"""The servers of the lab hosts' packages. A proxy that cannot reach them passes its test only if they bypass it."""
 SETTINGS = """\
 Listen {address}
 Port {port}

@@ -48,6 +48,8 @@ class TrialResult(StrEnum):
     """The proxy is declared with `https://`, but its port speaks plain HTTP."""
     BLOCKED = "blocked"
     """An HTML page has arrived in place of a file that the host needs, with a status that claims success."""
+    UNDELIVERED = "undelivered"
+    """Something answers at the proxy's address, but delivers none of the package sources that the host needs it for."""
     ACCEPTED = "accepted"
     FORBIDDEN = "forbidden"
     """The proxy forbids the requested URL or the requesting host. It may not have checked the credentials."""

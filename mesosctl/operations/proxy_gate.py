@@ -1,11 +1,7 @@
 """Tests the HTTP proxy from the hosts before an operation writes new proxy settings to them.
 
-A wrong password or address would cut every tool on the hosts off from the internet. So the hosts first run the
-proxy test (`proxy_trial.py`), which gives a `ProxyTrial` for each new proxy address. The "previous" proxy is the proxy
-that a host uses before the operation.
-
-`context` gives access to the cluster and to the hosts that `--limit` selects. `context.facts` holds what each host has
-reported about itself, including its current proxy settings.
+A wrong password or address would cut every tool on the hosts off from the internet. So a change is refused if the new
+proxy certainly cannot work, or if a host would lose a package source.
 """
 
 from __future__ import annotations
@@ -14,26 +10,33 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection.proxy import proxy_present, proxy_trial
+from mesosctl.inspection.proxy import proxy_answers, proxy_losses, proxy_present, proxy_trial
+from mesosctl.inspection.proxy.proxy_losses import LostSource
 from mesosctl.model import Host, Proxy, ProxyUrl
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.refusals import refuse
-from mesosctl.problems import Problem
-from mesosctl.support.text import host_list
+from mesosctl.problems import Problem, merge_problems
+from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.common.proxy_url import format_login
 
 UNREACHABLE = "proxy-unreachable"
+BLOCKED = "proxy-blocked"
 REFUSAL_IDS = {
     TrialResult.REFUSED: "proxy-login",
     TrialResult.UNSUPPORTED: "proxy-login",
     TrialResult.WRONG_SCHEME: "proxy-scheme",
-    TrialResult.BLOCKED: "proxy-blocked",
+    TrialResult.BLOCKED: BLOCKED,
 }
 """The results that always refuse a change of the proxy, each with the id that the operator can pass to `--accept`."""
 
 Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 """Something that a host has found: a test result, or a file that overrides mesosctl's proxy settings."""
+
+
+class LoginRefusal(Problem):
+    """The refusal of a proxy that demands a user name and password, or rejects those that it was given."""
 
 
 def check_changed_proxy_settings(
@@ -44,9 +47,9 @@ def check_changed_proxy_settings(
     With `always`, test the proxy even if nothing changes. This function is called before every operation that writes
     the proxy settings. `url_argument` is the proxy's address if the operator has given it on the command line.
 
-    Raises RefusedError if the new proxy certainly cannot work, or if the new proxy is unreachable while the previous
-    proxy works. The error message tells the operator how to override the refusal: by adding `--accept` to the mesosctl
-    command that `command` names. Other failed tests, and all failures of an unchanged proxy, are printed as warnings.
+    Raises RefusedError if the new proxy certainly cannot work, or would make things worse for a host. The message
+    advises adding `--accept` to the mesosctl command `command`. Other failed tests, and all failures of an unchanged
+    proxy, are printed as warnings.
     """
     if not context.cluster.proxy.configured:
         return
@@ -57,31 +60,81 @@ def check_changed_proxy_settings(
     previous_proxies = find_previous_proxies(context)
     current_settings = {context.facts[host.name].proxy_files.settings for host in reached_hosts}
     changes_no_proxy = any(proxy_present.has_different_no_proxy(context.cluster, text) for text in current_settings)
-    if not (always or previous_proxies or changes_no_proxy):
+    switching_hosts = {host.name for hosts in previous_proxies.values() for host in hosts}
+    switching_hosts |= {host.name for host in reached_hosts if always or _gives_proxy_to_apt(context, host)}
+    if not (switching_hosts or changes_no_proxy):
         return
 
     with context.on(*reached_hosts).open_run() as run:
-        trials = proxy_trial.gather(run)
+        answers = proxy_trial.gather_answers(run, context.cluster.proxy)
+    trials = {name: proxy_answers.parse_trials(context.cluster.proxy, answer) for name, answer in answers.items()}
     if url_argument:
         trials = {name: [_advise_command(trial, url_argument) for trial in results] for name, results in trials.items()}
 
-    # If only the `no_proxy` list changes, nothing is refused, because such a change cuts no host off. The list contains
-    # the cluster's hosts, so removing a host changes the list. An expired proxy password must not prevent such a
-    # removal.
-    if previous_proxies:
-        problems = [*find_certain_failures(trials), *_find_unreachable_proxies(trials)]
-        is_unreachable = any(problem.id == UNREACHABLE for problem in problems)
-        # If the new proxy is unreachable, test each previous proxy from the hosts that use it.
-        if is_unreachable and not any(
-            _is_usable(context.on(*hosts), proxy) for proxy, hosts in previous_proxies.items()
-        ):
-            # No previous proxy works either, so nothing would get worse.
-            problems = [problem for problem in problems if problem.id != UNREACHABLE]
-        refuse(problems, context.accepted, command=command)
+    problems = _find_unusable_proxies(context, trials, previous_proxies) if previous_proxies else []
+    # One fault should need only one `--accept`. A refused login also stands for the hosts that did not try it.
+    refused_hosts = {name for problem in problems for name in problem.hosts}
+    candidates = [host for host in reached_hosts if host.name in answers or not problems]
+    other_hosts = [host for host in candidates if host.name not in refused_hosts]
+    for name, losses in _find_lost_sources(context, other_hosts, answers).items():
+        # Removing a host changes no_proxy, and an expired password must not prevent that.
+        if relevant := [loss for loss in losses if name in switching_hosts or loss.is_caused_by_no_proxy]:
+            problems.append(_describe_losses(name, relevant, trials.get(name, ())))
+    refuse(merge_problems(problems), context.accepted, command=command)
 
     for hosts, trial in group_by_finding(trials):
         if trial.result is not TrialResult.ACCEPTED or trial.fix:
             warn_of_finding(context, hosts, trial)
+
+
+def _gives_proxy_to_apt(context: ClusterReader, host: Host) -> bool:
+    """Return whether apt is about to get mesosctl's settings for the first time, as when its switch is turned on."""
+    facts = context.facts[host.name]
+    lacks_settings = facts.package_manager == "apt" and "Acquire::" not in facts.proxy_files.settings
+    return lacks_settings and context.cluster.proxy.tools.packages
+
+
+def _find_unusable_proxies(
+    context: ClusterReader, trials: Mapping[str, Sequence[ProxyTrial]], previous_proxies: Mapping[Proxy, list[Host]]
+) -> list[Problem]:
+    """Return the refusals of proxies that cannot work, or that no host reaches although a previous proxy works."""
+    problems = list(find_certain_failures(trials))
+    unreachable = list(_find_unreachable_proxies(trials))
+    if unreachable and any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous_proxies.items()):
+        problems += unreachable
+    return problems
+
+
+def _find_lost_sources(
+    context: ClusterReader, hosts: Sequence[Host], answers: Mapping[str, PrintedValues]
+) -> dict[str, list[LostSource]]:
+    """Return the package sources that each of these hosts reaches now, but did not reach in the proxy test."""
+    if not (hosts and proxy_trial.tests_package_sources(context.cluster)):
+        return {}
+
+    # An expired password ends the comparison, but only for the hosts that share it.
+    groups: dict[tuple[str, ...], list[Host]] = {}
+    for host in hosts:
+        present = proxy_present.parse_proxy_settings(context.facts[host.name].proxy_files.settings)
+        groups.setdefault(_extract_addresses_and_login(present), []).append(host)
+
+    losses: dict[str, list[LostSource]] = {}
+    with context.on(*hosts).open_run() as run:
+        for group in groups.values():
+            losses |= proxy_losses.gather(run, group, answers)
+    return losses
+
+
+def _describe_losses(host_name: str, losses: Sequence[LostSource], trials: Sequence[ProxyTrial]) -> Problem:
+    """Return the refusal for a host that would lose these package sources."""
+    first = losses[0]
+    text = f"{plural(len(losses), 'package source')} would stop working"
+    for trial in trials:
+        if trial.proxy == first.new.route and trial.result is TrialResult.UNREACHABLE:
+            return Problem(UNREACHABLE, (host_name,), f"{trial.message}; {text}", trial.fix, may_be_accepted=True)
+
+    fix = proxy_answers.advise_on_failure(first.new)
+    return Problem(BLOCKED, (host_name,), f"{text}: {first.describe()}", fix, may_be_accepted=True)
 
 
 def _advise_command(trial: ProxyTrial, url: ProxyUrl) -> ProxyTrial:
@@ -127,7 +180,8 @@ def find_certain_failures(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterato
     """
     for hosts, trial in group_by_finding(trials):
         if trial.result in REFUSAL_IDS:
-            yield Problem(REFUSAL_IDS[trial.result], hosts, trial.message, trial.fix, may_be_accepted=True)
+            kind = LoginRefusal if trial.result is TrialResult.REFUSED else Problem
+            yield kind(REFUSAL_IDS[trial.result], hosts, trial.message, trial.fix, may_be_accepted=True)
 
 
 def _find_unreachable_proxies(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:

@@ -50,10 +50,11 @@ def _set_and_unset_a_proxy(cluster: Cluster, agents: Sequence[str]) -> None:
         lab_proxy.stand_in(cluster.lab, host, PROXY)
     old = [_container(cluster, agent) for agent in agents]
     inventory = cluster.inventory.read_text()
-    plan = cluster.mesosctl("proxy", "set", f"http://{PROXY}", "--dry-run", expect=2).stdout
+    set_proxy = ("proxy", "set", f"http://{PROXY}", "--accept", "proxy-blocked")
+    plan = cluster.mesosctl(*set_proxy, "--dry-run", expect=2).stdout
     assert "restart of this agent's Docker tasks" in plan
 
-    assert f"app restart {APP}" not in cluster.mesosctl("proxy", "set", f"http://{PROXY}", "--yes").stderr
+    assert f"app restart {APP}" not in cluster.mesosctl(*set_proxy, "--yes").stderr
     assert not {_container(cluster, agent) for agent in agents} & {*old}
     assert "crashed" not in cluster.mesosctl("app", "history", APP).stdout
     replaced = cluster.sh(agents[0], "stat -c %.3Y /run/restarted/turns")

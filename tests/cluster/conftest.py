@@ -37,7 +37,7 @@ PROXY = {
     "https": f"http://{PROXY_ADDRESS}",
     "username": "anna",
     "password": "env:PROXY_PASSWORD",
-    "no_proxy": {"domains": ["corp.example"], "cidrs": ["172.30.0.0/16"]},
+    "no_proxy": {"domains": ["corp.example", *lab_proxy.MIRRORS], "cidrs": ["172.30.0.0/16"]},
 }
 
 

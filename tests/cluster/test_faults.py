@@ -16,6 +16,7 @@ from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, full, leftovers
 from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
+from tests.lab_proxy import MIRRORS
 
 pytestmark = pytest.mark.slow
 
@@ -131,7 +132,8 @@ def test_no_room_for_what_is_remembered_of_a_host(ready: Cluster, options: str) 
     ready.sh("h2", f"cd /var/lib/mesosctl && {pad} >>manifest")
     before = ready.sh("h2", look)
     with full(ready, "h2", "/var/lib/mesosctl", options):
-        ready.edit(lambda document: document.update(proxy={"http": "http://127.0.0.9:3128"}))
+        proxy = {"http": "http://127.0.0.9:3128", "no_proxy": {"domains": MIRRORS}}
+        ready.edit(lambda document: document.update(proxy=proxy))
         report = ready.report("bootstrap", "--yes", "--limit", "h2,prepare", expect=1)
         assert causes(report) == {"h2": "no-space"}
         assert "/var/lib/mesosctl" in failures(report)["h2"]["message"]
@@ -165,7 +167,7 @@ def test_a_file_system_that_became_read_only(ready: Cluster) -> None:
 def test_package_sources_out_of_reach(ready: Cluster) -> None:
     ready.sh("h1", f"{FORGET_JAVA}; rm -rf /var/lib/apt/lists/*")
     ready.edit(lambda document: document.update(proxy={"http": "http://127.0.0.1:9"}))
-    report = ready.report("bootstrap", "--yes", "--limit", "h1", expect=1)
+    report = ready.report("bootstrap", "--yes", "--accept", "proxy-unreachable", "--limit", "h1", expect=1)
     assert causes(report) == {"h1": "package-download"}
     assert "127.0.0.1:9" in failures(report)["h1"]["message"]
     ready.edit(lambda document: document.pop("proxy"))

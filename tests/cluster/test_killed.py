@@ -19,6 +19,7 @@ from tests.cluster.background import holder, start
 from tests.cluster.conftest import Cluster, with_status
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
+from tests.lab_proxy import MIRRORS
 from tests.waiting import eventually
 
 SERVERS = ("h1", "h2", "h3")
@@ -46,7 +47,12 @@ def plenty(document: dict[str, Any]) -> None:
         limits={"nofile": 70000},
         zookeeper={"max_client_connections": 99},
         mesos={"agent": {"attributes": {"rack": "r1"}}},
-        proxy={"http": "http://127.0.0.9:3128", "username": "anna", "password": "env:PROXY_PASSWORD"},
+        proxy={
+            "http": "http://127.0.0.9:3128",
+            "username": "anna",
+            "password": "env:PROXY_PASSWORD",
+            "no_proxy": {"domains": MIRRORS},
+        },
     )
 
 

@@ -16,6 +16,7 @@ from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
 from tests.cluster.proxy_site import Site
+from tests.lab_proxy import MIRRORS
 
 NAME = "inside.corp.example"
 """A name below a domain of no_proxy; it stands for the address that is reached through the proxy otherwise."""
@@ -109,7 +110,7 @@ def told(cluster: Cluster, site: Site, original: str) -> Cluster:
             "https": address,
             "username": proxy_site.USER,
             "password": "env:GATE_PASSWORD",
-            "no_proxy": {"domains": ["corp.example"], "cidrs": [f"{site.network}/32"]},
+            "no_proxy": {"domains": ["corp.example", *MIRRORS], "cidrs": [f"{site.network}/32"]},
         }
 
     cluster.edit(add_proxy)

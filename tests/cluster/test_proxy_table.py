@@ -122,6 +122,7 @@ def company(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Company]:
             "Cntlm": describe_proxy(relay, tools={"containers": True}),
             "dead": describe_proxy(ProxyUrl("http", gateway, free_port(gateway))),
             "Negotiate": describe_proxy(squid["negotiate"], **login),
+            "forbids all": describe_proxy(squid["closed"]),
             "block page": describe_proxy(squid["filter"]),
             "https for a plain port": describe_proxy(replace(squid["open"], scheme="https")),
         }
@@ -160,7 +161,7 @@ def test_a_proxy_that_works_passes_everywhere(company: Company, kind: str) -> No
         assert "not shown" not in company.run(command, ExitCode.OK)
 
     said = company.run("proxy test", ExitCode.OK)
-    assert f"{company.mirror}./InRelease" in said
+    assert f"{company.mirror}./" in said
     assert f"https://{company.image.partition('/')[0]}/v2/" in said
     assert company.try_tools() == (True, True)
 
@@ -169,13 +170,14 @@ def test_a_proxy_that_works_passes_everywhere(company: Company, kind: str) -> No
     ("kind", "refusal", "words"),
     [
         ("dead", "proxy-unreachable", "the proxy cannot be reached"),
+        ("forbids all", "proxy-blocked", "status 403"),
         ("Negotiate", "proxy-login", "the proxy offers only Negotiate"),
         ("block page", "proxy-blocked", "the proxy answers with a block page"),
         ("https for a plain port", "proxy-scheme", "the proxy speaks plain HTTP"),
     ],
 )
 def test_a_proxy_that_cannot_work_fails_everywhere(company: Company, kind: str, refusal: str, words: str) -> None:
-    if kind == "dead":  # such a proxy is refused only in place of a working one
+    if kind in ("dead", "forbids all"):  # such a proxy is refused only in place of a working one
         company.declare("two proxies")
         company.run("proxy set --yes", ExitCode.OK)
 

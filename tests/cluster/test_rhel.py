@@ -277,6 +277,15 @@ def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
     }
     assert ways == {(tool, "proxy") for tool in ("curl", "dnf", "python", "docker")}
 
+    # A list of mirrors proves nothing unless one of its mirrors answers.
+    server = f"http://{site.outside}:{site.web_port}"
+    (site.folder / "mirrors").write_text(f"{server}/missing/\n")
+    write(cluster, "/etc/yum.repos.d/listed.repo", f"[listed]\nname=l\nmirrorlist={server}/mirrors\n")
+    [trial] = cluster.report("proxy", "test", "http://example.com/")["trials"]["h1"]
+    cluster.sh("h1", "rm /etc/yum.repos.d/listed.repo")
+    assert "and delivers the repository " in trial["message"]
+    assert f"the repository listed: status 404 from {server}/missing/" in trial["message"]
+
     cluster.mesosctl("proxy", "unset", "--yes")
     assert "proxy" not in cluster.sh("h1", f"cat {DNF} {DOCKER}")
     assert cluster.sh("h1", f"cat {SYSCONFIG}; stat -c %a {SYSCONFIG}") == 'HTTP_PROXY="http://old.example:1"\n644\n'

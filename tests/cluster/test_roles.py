@@ -60,7 +60,13 @@ def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: 
     with cluster_of(make_lab, "own", {"h1": "master", "h2": "agent"}, ImageKind.BAKED, tmp_path) as site:
         site.inventory.unlink()
         hosts = {host.name: {"ansible_host": host.address} for host in site.lab.hosts}
-        proxy = {"http": "http://127.0.0.1:9", "username": "anna", "password": "s3cret", "ca": "ca.pem"}
+        proxy = {
+            "http": "http://127.0.0.1:9",
+            "username": "anna",
+            "password": "s3cret",
+            "ca": "ca.pem",
+            "no_proxy": PROXY["no_proxy"],
+        }
         proxies.certificate(tmp_path, "ca")
         variables = {
             "ansible_user": "root",

@@ -81,14 +81,15 @@ def proxied(hosts: Lab, mesosctl: Mesosctl, tmp_path_factory: pytest.TempPathFac
     """The program, for the same cluster behind a proxy that reaches nothing."""
     for host in hosts.hosts:
         lab_proxy.stand_in(hosts, host.name, "127.0.0.99:3128")
-    return behind(mesosctl, tmp_path_factory.mktemp("proxied"), "http://127.0.0.99:3128")
+    return behind(mesosctl, tmp_path_factory.mktemp("proxied"), "http://127.0.0.99:3128", *lab_proxy.MIRRORS)
 
 
-def behind(mesosctl: Mesosctl, folder: Path, url: str) -> Mesosctl:
+def behind(mesosctl: Mesosctl, folder: Path, url: str, *direct_domains: str) -> Mesosctl:
+    domains = ", ".join(["corp.example", *direct_domains])
     inventory = folder / "inventory.yaml"
     inventory.write_text(
         mesosctl.inventory.read_text() + f"proxy:\n  http: {url}\n  https: {url}\n  username: joe\n"
-        "  password: env:PROXY_PASSWORD\n  no_proxy: {cidrs: [172.16.0.0/12], domains: [corp.example]}\n"
+        f"  password: env:PROXY_PASSWORD\n  no_proxy: {{cidrs: [172.16.0.0/12], domains: [{domains}]}}\n"
     )
     return Mesosctl(inventory)
 

@@ -28,7 +28,7 @@ TOUR = """
 0 keys revoke: --operator colleague.pub --dry-run
 0 selinux set: permissive --yes
 0 selinux show:
-2 proxy set: http://127.0.0.1:9 --dry-run => restart of this agent's Docker tasks
+2 proxy set: http://127.0.0.1:9 --accept proxy-unreachable --dry-run => restart of this agent's Docker tasks
 0 proxy show:
 0 proxy test: http://localhost/
 0 proxy unset: --yes

@@ -8,6 +8,7 @@ import re
 import shlex
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -131,9 +132,20 @@ APP = {"id": "/web", "cmd": "sleep 10000", "cpus": 0.1, "mem": 32}
 
 def documents(lab: Lab, folder: Path) -> Iterator[str]:
     """Take the tour on a host without a cluster, with its files in `folder`."""
-    with further_addresses(lab) as (second, third):
+    with further_addresses(lab) as (second, third), _without_internet(lab):
         _prepare(lab, folder, second)
         yield from _tour(lab, folder, third)
+
+
+@contextmanager
+def _without_internet(lab: Lab) -> Iterator[None]:
+    """Give apt the tour's dead proxy in advance. A host that would lose its package sources refuses that proxy."""
+    path, setting = "/etc/apt/apt.conf.d/80dead-proxy", 'Acquire::http::Proxy "http://127.0.0.1:9/";'
+    lab.exec("h1", ["sh", "-c", f"echo '{setting}' >{path}"]).check_returncode()
+    try:
+        yield
+    finally:
+        lab.exec("h1", ["rm", path]).check_returncode()
 
 
 def _tour(lab: Lab, folder: Path, third: str) -> Iterator[str]:

@@ -23,6 +23,7 @@ ERROR_TITLES = {
     TrialResult.UNSUPPORTED: "the tools cannot log in to the proxy",
     TrialResult.WRONG_SCHEME: "the proxy does not speak TLS",
     TrialResult.BLOCKED: "the proxy sends a block page",
+    TrialResult.UNDELIVERED: "the proxy delivers no packages",
 }
 """The results of the proxy test that are errors, each with the title under which `doctor` reports it.
 

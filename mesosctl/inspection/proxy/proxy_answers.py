@@ -1,8 +1,9 @@
 """Turns what a host has printed during the proxy test into one result for each proxy address.
 
-`proxy_trial.sh` prints two kinds of lines. Both begin with the number of the proxy address.
+`proxy_trial.sh` prints three kinds of lines. NUMBER is the position of the proxy's address in `list_distinct_urls`.
 
-`download NUMBER URL OUTCOME` reports the download of a real file. The outcome is one of:
+`source NAME URL ROUTE OUTCOME` reports the download of a package index, and `download NUMBER URL OUTCOME` a request to
+a Docker mirror. The outcome is one of:
 
 - `ok`: the expected content has arrived;
 - `page STATUS`: an HTML page has arrived in its place, with a status that claims success;
@@ -28,10 +29,12 @@ from typing import NamedTuple
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.model import Proxy, ProxyUrl
+from mesosctl.support.text import plural
 
 TEST_HOST_NAME = "mesosctl.invalid"
 """A host name that cannot exist (RFC 2606), so a request for it goes no further than the proxy and its name server."""
 ADD_LOGIN_ADVICE = (
+    "run `mesosctl proxy set http://USER@HOST:PORT`, which asks for the password; or "
     "add the proxy's user name and password to the inventory, as in: proxy: "
     "{http: URL, https: URL, username: NAME, password: env:VARIABLE}"
 )
@@ -40,19 +43,52 @@ ADD_LOGIN_ADVICE = (
 The advice shows the whole `proxy` section, because the inventory may have the short form `proxy: URL`, which has no
 place for a user name.
 """
-_ALLOW_ADVICE = (
+ALLOW_ADVICE = (
     "ask the proxy's administrator to allow this server, or add it to no_proxy if the hosts reach it directly"
 )
 _UNKNOWN_NAME_STATUSES = ("404", "500", "502", "503", "504")
 """The statuses with which proxies report that they have accepted a request, but cannot find its server."""
+_NO_TUNNEL_STATUSES = {"400", "405", "501"}
+"""The statuses with which web servers reject the method CONNECT."""
+
+BYPASS = "bypass"
+"""The route to a server that is exempt from the proxy."""
+DIRECT = "direct"
+"""The route to a server for whose scheme there is no proxy."""
 
 
-class _Download(NamedTuple):
-    """The outcome of one download through a proxy."""
+class Download(NamedTuple):
+    """The outcome of one download."""
 
-    url: str
+    name: str
+    """A URL, or the id of one of dnf's repositories."""
+    route: str
+    """The proxy's URL, `BYPASS` or `DIRECT`."""
     outcome: str
-    detail: str
+    detail: str = ""
+
+    @property
+    def has_arrived(self) -> bool:
+        return self.outcome == "ok"
+
+    @property
+    def status(self) -> str:
+        """The HTTP status of a failed download, or "" if there is none."""
+        # wget reports only the reason phrase of a refused tunnel.
+        if self.detail.startswith("Proxy tunneling failed: Forbidden"):
+            return "403"
+        return self.detail.partition(" ")[0] if self.outcome == "status" else ""
+
+    @property
+    def title(self) -> str:
+        return self.name if "://" in self.name else f"the repository {self.name}"
+
+    @property
+    def reason(self) -> str:
+        """Why the download has failed."""
+        if self.outcome == "page":
+            return "an HTML page arrives instead"
+        return f"status {self.detail}" if self.outcome == "status" else self.detail
 
 
 def list_distinct_urls(proxy: Proxy) -> list[ProxyUrl]:
@@ -62,30 +98,79 @@ def list_distinct_urls(proxy: Proxy) -> list[ProxyUrl]:
 
 def parse_trials(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
     """Parse what the shell program printed on a host, and return one result for each proxy address."""
+    all_sources = parse_sources(answer)
     trials = []
     for number, url in enumerate(list_distinct_urls(proxy)):
-        own_answers = [
-            _interpret_own_answer(proxy, url, line) for key, line in answer.pairs("trial") if key == str(number)
-        ]
-        downloads = [_parse_download(line) for key, line in answer.pairs("download") if key == str(number)]
-        if own_answers or downloads:
-            trials.append(_combine(proxy, url, own_answers, downloads))
+        own_lines = [line for key, line in answer.pairs("trial") if key == str(number)]
+        mirrors = [_parse_download(line, url) for key, line in answer.pairs("download") if key == str(number)]
+        sources = [source for source in all_sources if source.route == str(url)]
+        if not (own_lines or mirrors or sources):
+            continue
+
+        trial = _combine(proxy, url, own_lines, sources, mirrors)
+        if not trial.result.is_failure and _refuses_all(sources, all_sources, own_lines):
+            trial = _report_undelivered(url, sources)
+        trials.append(trial)
     return trials
 
 
-def _parse_download(line: str) -> _Download:
-    url, _, rest = line.partition(" ")
-    outcome, _, detail = rest.partition(" ")
-    return _Download(url, outcome, detail)
+def parse_sources(answer: PrintedValues) -> list[Download]:
+    """Return the downloads of package indexes in a host's output. They are sorted, because they end in any order."""
+    lines = (line.split(" ", 4) for line in answer.all("source"))
+    sources = (Download(name, *rest) for name, _url, *rest in lines)
+    return sorted(sources, key=lambda source: (source.name.split("/"), source.route))
+
+
+def _parse_download(line: str, proxy_url: ProxyUrl) -> Download:
+    url, *outcome = line.split(" ", 2)
+    return Download(url, str(proxy_url), *outcome)
+
+
+def _refuses_all(sources: Sequence[Download], all_sources: Sequence[Download], own_lines: Sequence[str]) -> bool:
+    """Return whether none of the `sources` behind a proxy has arrived, and the proxy is to blame for that."""
+    if not sources or any(source.has_arrived for source in sources):
+        return False
+    if not any(source.has_arrived for source in all_sources):
+        return True
+
+    # The host has a mirror that needs no proxy, and the remaining sources may simply be dead. So only a clear refusal
+    # counts: 403, or a client error that the proxy also sends for a name that does not exist.
+    refusals = {"403", *(line for line in own_lines if line.startswith("4"))}
+    return any(source.status in refusals for source in sources)
+
+
+def _report_undelivered(url: ProxyUrl, sources: Sequence[Download]) -> ProxyTrial:
+    first = sources[0]
+    message = f"the proxy delivers no package source ({url}): {first.title}: {first.reason}"
+    fix = f"{advise_on_failure(first)}; if packages need no proxy, set proxy.tools.packages to false"
+    return ProxyTrial(proxy=str(url), result=TrialResult.UNDELIVERED, message=message, fix=fix)
+
+
+def advise_on_failure(download: Download) -> str:
+    """Return what to do about a download that has failed."""
+    if download.route == BYPASS:
+        return "remove this server from no_proxy"
+    if download.route == DIRECT:
+        return "set both proxy.http and proxy.https in the inventory"
+    if download.status == "407":
+        return "check proxy.username and proxy.password in the inventory"
+    if "certificate" in download.detail.lower():
+        return "if the proxy inspects TLS, set proxy.ca to the certificate of its CA"
+    if download.status == "403" or download.outcome == "page":
+        return ALLOW_ADVICE
+    return "check the proxy's address and port, and that it reaches this server; or add the server to no_proxy"
 
 
 def _combine(
-    proxy: Proxy, url: ProxyUrl, own_answers: Sequence[ProxyTrial], downloads: Sequence[_Download]
+    proxy: Proxy, url: ProxyUrl, own_lines: Sequence[str], sources: Sequence[Download], mirrors: Sequence[Download]
 ) -> ProxyTrial:
     """Return the result for one proxy address, from the proxy's own answers and from the downloads through it."""
-    own = min(own_answers, key=lambda trial: list(TrialResult).index(trial.result), default=None)
-    delivered = [download.url for download in downloads if download.outcome == "ok"]
-    failed = [download for download in downloads if download.outcome not in ("ok", "no-client")]
+    own = _interpret_own_answers(proxy, url, own_lines)
+    indexes = [source.title for source in sources if source.has_arrived]
+    delivered = indexes[:1] + [mirror.title for mirror in mirrors if mirror.has_arrived]
+    if len(indexes) > 1:
+        delivered.append(plural(len(indexes) - 1, "other source"))
+    failed = [download for download in (*sources, *mirrors) if download.outcome not in ("ok", "no-client")]
 
     if own and own.result.is_failure:
         is_wrong_password = own.result is TrialResult.REFUSED and proxy.username
@@ -96,9 +181,11 @@ def _combine(
         message = f"the proxy delivers {delivered[0]}, but for other requests {own.message}"
         return replace(own, result=TrialResult.FORBIDDEN, message=message)
 
-    if page := next((download for download in failed if download.outcome == "page"), None):
-        message = f"the proxy answers with a block page ({url}): {page.url} is an HTML page with status {page.detail}"
-        return ProxyTrial(proxy=str(url), result=TrialResult.BLOCKED, message=message, fix=_ALLOW_ADVICE)
+    # If other sources arrive, a page may be all that is left of a vendor's server.
+    suspects = mirrors if indexes else failed
+    if page := next((download for download in suspects if download.outcome == "page"), None):
+        message = f"the proxy answers with a block page ({url}): {page.title} is an HTML page with status {page.detail}"
+        return ProxyTrial(proxy=str(url), result=TrialResult.BLOCKED, message=message, fix=ALLOW_ADVICE)
 
     if delivered:
         message = f"{_describe_acceptance(proxy, url)}, and delivers {' and '.join(delivered)}"
@@ -113,29 +200,37 @@ def _combine(
         return trial
     reason = (
         "the host has neither curl nor wget"
-        if downloads
+        if mirrors
         else "the host uses this proxy for no package source or Docker mirror"
     )
     return replace(trial, message=f"{trial.message}; no download was tested, because {reason}")
 
 
-def _add_failed_download(trial: ProxyTrial, download: _Download) -> ProxyTrial:
+def _add_failed_download(trial: ProxyTrial, download: Download) -> ProxyTrial:
     """Add to a result that a download has failed. That is no failure of the proxy, but deserves a warning."""
-    # wget reports only the reason phrase of a refused tunnel.
-    if download.detail == "403" or download.detail.startswith("Proxy tunneling failed: Forbidden"):
-        message = f"the proxy answers ({trial.proxy}), but it or the server blocks {download.url} with status 403"
-        return replace(trial, result=TrialResult.FORBIDDEN, message=message, fix=_ALLOW_ADVICE)
+    if download.status == "403":
+        message = f"the proxy answers ({trial.proxy}), but it or the server blocks {download.title} with status 403"
+        return replace(trial, result=TrialResult.FORBIDDEN, message=message, fix=ALLOW_ADVICE)
 
-    reason = f"status {download.detail}" if download.outcome == "status" else download.detail
     return replace(
         trial,
-        message=f"{trial.message}; it was not shown that it delivers {download.url}: {reason}",
+        message=f"{trial.message}; it was not shown that it delivers {download.title}: {download.reason}",
         fix="if the hosts need this server, check that it is up and that the proxy can reach it",
     )
 
 
 def _describe_acceptance(proxy: Proxy, url: ProxyUrl) -> str:
     return f"the proxy {'accepted the login' if proxy.username else 'answers'} ({url})"
+
+
+def _interpret_own_answers(proxy: Proxy, url: ProxyUrl, lines: Sequence[str]) -> ProxyTrial | None:
+    """Return the most telling result of a proxy's `trial` lines, or None if there are none."""
+    if "404" in lines and _NO_TUNNEL_STATUSES.intersection(lines):
+        message, fix = f"this is a web server, not a proxy ({url})", "check the proxy's address and port"
+        return ProxyTrial(proxy=str(url), result=TrialResult.UNDELIVERED, message=message, fix=fix)
+
+    trials = (_interpret_own_answer(proxy, url, line) for line in lines)
+    return min(trials, key=lambda trial: list(TrialResult).index(trial.result), default=None)
 
 
 def _interpret_own_answer(proxy: Proxy, url: ProxyUrl, line: str) -> ProxyTrial:
@@ -177,10 +272,12 @@ def _interpret_login_demand(proxy: Proxy, url: ProxyUrl, *, methods: Sequence[st
     elif methods and "basic" not in map(str.lower, methods):
         result = TrialResult.UNSUPPORTED
         message = f"the proxy offers only {', '.join(dict.fromkeys(methods))} ({url}); apt, wget and Docker need Basic"
-        fix = (
-            "ask the proxy's administrator to allow Basic authentication for the hosts, or declare a relay such as "
-            "Cntlm as the proxy (see `mesosctl explain docs/proxy.md`)"
-        )
+        # Debian's Cntlm cannot log in with Kerberos.
+        if "ntlm" in map(str.lower, methods):
+            alternative = "declare a relay such as Cntlm as the proxy (see `mesosctl explain docs/proxy.md`)"
+        else:
+            alternative = "install from a bundle (see `mesosctl explain docs/offline.md`)"
+        fix = f"ask the proxy's administrator to admit the hosts with Basic authentication or none, or {alternative}"
     elif proxy.username:
         message = f"the proxy refused the login of {proxy.username} ({url})"
         fix = "correct proxy.username and proxy.password in the inventory"

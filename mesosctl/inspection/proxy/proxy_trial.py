@@ -3,8 +3,8 @@
 `check`, `bootstrap`, `proxy set`, `proxy test`, `doctor` and `verify` all get their result from `gather`. The test,
 called a *trial* in the code, does not depend on the proxy settings that the hosts have now. It has two steps:
 
-1. The host downloads something that it really needs, such as the index of its package repository, with curl or wget.
-   `proxy_destinations.sh` chooses the files.
+1. The host downloads what it really needs: its package manager fetches the index of each source (`proxy_sources.sh`),
+   and curl or wget contacts a Docker mirror.
 2. If there is no such file or client, or if the download fails, the host asks the proxy for a name that cannot exist.
    Any answer then comes from the proxy itself, so this step tells a broken proxy from a broken destination, and needs
    no internet.
@@ -16,22 +16,26 @@ from __future__ import annotations
 
 import base64
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import render_script
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.inspection.proxy.proxy_answers import TEST_HOST_NAME, list_distinct_urls, parse_trials
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.common.proxy_url import format_login, with_login
+from mesosctl.tasks.common.proxy_url import format_login, make_urls, password, with_login
 from mesosctl.tasks.proxy.advice import list_proxied_mirrors
+from mesosctl.tasks.proxy.package_managers import APT_CONF, DNF_CONF
+from mesosctl.templates import render
 
 DOWNLOAD_SECONDS = 10
 REQUEST_SECONDS = 15
+SOURCE_SECONDS = 60
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
 """The ids of package installation errors whose real cause may be that the proxy has refused the download."""
 
@@ -41,41 +45,52 @@ class Destinations:
     """What a host may download to test the proxy."""
 
     package_sources: bool = False
-    """Whether to download the index of one of the host's package repositories."""
+    """Whether to download the index of each of the host's package sources."""
     registry: str = ""
     """The URL of a Docker registry, or "" for none."""
     registry_ca: str = ""
     """The certificates of the registry's private CA, as PEM."""
-    direct_hosts: Sequence[str] = ()
-    """The servers that bypass the proxy, and so cannot test it."""
-    direct_domains: Sequence[str] = ()
+    no_proxy: str = ""
+    """The servers that bypass the proxy, as the value of the environment variable."""
 
 
 def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None) -> dict[str, list[ProxyTrial]]:
     """Test the proxy from the hosts, and return the results by host name.
 
-    One host goes first. If the proxy refuses the credentials there, the other hosts do not try, because a wrong
-    password from hundreds of hosts would lock the account. By default, the inventory's proxy is tested from all
-    reachable hosts of `run`.
+    By default, the inventory's proxy is tested from all reachable hosts of `run`.
     """
     tested = proxy or run.cluster.proxy
     if not tested.configured:
         return {}
+    return {name: parse_trials(tested, answer) for name, answer in gather_answers(run, tested, hosts).items()}
 
-    def run_on_hosts(batch: Sequence[Host]) -> dict[str, list[ProxyTrial]]:
-        answers = ask(
-            run, "proxy trial", lambda host: build_program(tested, choose_destinations(run.cluster, host)), hosts=batch
-        )
-        return {host.name: parse_trials(tested, answers[host.name]) for host in batch if host.name in answers}
 
-    remaining = list(run.alive if hosts is None else hosts)
-    trials: dict[str, list[ProxyTrial]] = {}
+def gather_answers(run: Run, proxy: Proxy, hosts: Sequence[Host] | None = None) -> dict[str, PrintedValues]:
+    """Run the proxy test, and return what each host has printed."""
+    return ask_one_host_first(
+        run,
+        run.alive if hosts is None else hosts,
+        lambda host: build_program(proxy, choose_destinations(run.cluster, host)),
+        is_login_refused=lambda answer: bool(find_refused_login(parse_trials(proxy, answer))),
+    )
+
+
+def ask_one_host_first(
+    run: Run, hosts: Sequence[Host], build: Callable[[Host], str], *, is_login_refused: Callable[[PrintedValues], bool]
+) -> dict[str, PrintedValues]:
+    """Run a program that logs in to a proxy on one host, and then on the others. Return the output by host name.
+
+    If the proxy refuses the first login, the other hosts do not try, because a wrong password from hundreds of hosts
+    would lock the account.
+    """
+    remaining = list(hosts)
+    answers: dict[str, PrintedValues] = {}
     # A host whose SSH connection fails has not tried the credentials, so the next host takes its place.
-    while remaining and not trials:
-        trials = run_on_hosts([remaining.pop(0)])
-    if remaining and not any(map(find_refused_login, trials.values())):
-        trials |= run_on_hosts(remaining)
-    return trials
+    while remaining and not answers:
+        answers = ask(run, "proxy trial", build, hosts=[remaining.pop(0)])
+    if remaining and not any(map(is_login_refused, answers.values())):
+        answers |= ask(run, "proxy trial", build, hosts=remaining)
+    return {host.name: answers[host.name] for host in hosts if host.name in answers}
 
 
 def find_refused_login(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
@@ -88,45 +103,60 @@ def find_failure(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
     return next((trial for trial in trials if trial.result.is_failure), None)
 
 
+def tests_package_sources(cluster: Cluster) -> bool:
+    """Return whether the hosts need their package sources, and their package managers get the proxy."""
+    return cluster.proxy.tools.packages and not cluster.bundle
+
+
 def choose_destinations(cluster: Cluster, host: Host) -> Destinations:
     """Return what a host needs to download through the proxy, according to the inventory."""
     mirrors = list_proxied_mirrors(cluster) if host.has(Role.AGENT) else []
     registry = mirrors[0] if mirrors else ""
     return Destinations(
-        package_sources=cluster.proxy.tools.packages and not cluster.bundle,
+        package_sources=tests_package_sources(cluster),
         registry=registry,
         registry_ca=cluster.docker.authorities.get(urlsplit(registry).netloc, ""),
-        direct_hosts=no_proxy.list_exact_hosts(cluster),
-        direct_domains=cluster.proxy.no_proxy.domains,
+        no_proxy=no_proxy.format_for_environment(cluster),
     )
 
 
 def build_program(proxy: Proxy, destinations: Destinations) -> str:
     """Return the shell program that tests each of the proxy's addresses. The program's text contains the password."""
-    destination_variables = {
-        "packages": "1" if destinations.package_sources else "",
-        "dnf_purpose": "https" if proxy.https else "http",
-        "registry": f"{destinations.registry.rstrip('/')}/v2/" if destinations.registry else "",
-        "direct_hosts": " ".join(destinations.direct_hosts),
-        "direct_domains": " ".join(destinations.direct_domains),
-    }
     # The clients get one list of CAs. A registry's CA must not be able to vouch for a proxy that gets the password.
     speaks_tls = any(url.scheme == "https" for url in list_distinct_urls(proxy))
     trial_variables = {
+        "packages": "1" if destinations.package_sources else "",
+        "registry": f"{destinations.registry.rstrip('/')}/v2/" if destinations.registry else "",
         "download_seconds": str(DOWNLOAD_SECONDS),
         "request_seconds": str(REQUEST_SECONDS),
         "test_name": TEST_HOST_NAME,
         "ca": "\n".join([*proxy.authorities, "" if speaks_tls else destinations.registry_ca]).strip(),
     }
-    text = render_script("inspection/proxy/proxy_destinations.sh", destination_variables)
+    text = build_source_functions(proxy, destinations.no_proxy) if destinations.package_sources else ""
     text += render_script("inspection/proxy/proxy_trial.sh", trial_variables)
 
     for number, url in enumerate(list_distinct_urls(proxy)):
-        text += shlex.join(["select_proxy", str(number), url.scheme, url.host, str(url.port), with_login(proxy, url)])
+        arguments = (number, url.scheme, url.host, url.port, with_login(proxy, url), url)
+        text += shlex.join(["select_proxy", *map(str, arguments)])
         for purpose in _list_purposes(proxy, url):
             text += f" && try_proxy {purpose} {shlex.quote(_build_request(proxy, url, purpose))}"
         text += "\n"
     return text + '[ -z "$trusted" ] || rm -f "$trusted"\n'
+
+
+def build_source_functions(proxy: Proxy, exceptions: str) -> str:
+    """Return `proxy_sources.sh` with the package managers' settings for `proxy`. `exceptions` becomes no_proxy."""
+    dnf_proxy = str(proxy.https or proxy.http or "")
+    variables = {
+        "apt_name": APT_CONF.rpartition("/")[2],
+        "apt_conf": render(APT_CONF, make_urls(proxy), direct=()),
+        "dnf_conf": render(DNF_CONF["dnf"], address=dnf_proxy, username=proxy.username or "", password=password(proxy)),
+        "new_no_proxy": exceptions,
+        "proxy_ca": "\n".join(proxy.authorities),
+        "idle_seconds": str(REQUEST_SECONDS),
+        "source_seconds": str(SOURCE_SECONDS),
+    }
+    return render_script("inspection/proxy/proxy_sources.sh", variables)
 
 
 def _list_purposes(proxy: Proxy, url: ProxyUrl) -> list[str]:

@@ -1,14 +1,15 @@
 # shellcheck shell=sh disable=SC2016,SC2154
-# Tests a proxy. It first downloads real files through the proxy, with curl or wget. If that is impossible or fails, it
+# Tests a proxy. It first downloads the package indexes, and contacts a Docker mirror. If that is impossible or fails, it
 # asks the proxy for a name that cannot exist, for which it needs only bash, or openssl for a proxy that speaks TLS.
 # `proxy_answers.py` explains the lines that this script prints.
 #
-# The proxy's password only passes through builtins, pipes and wget's environment, and never through a program's arguments.
+# The proxy's password never appears in a program's arguments.
 #
 # These variables are set before this script:
 #   download_seconds, request_seconds   how long a download and a request may take
 #   ca                                  certificates to trust besides the system's, or nothing
-#   destinations                        what to download; see proxy_destinations.sh
+#   registry                            the address of a Docker registry's API, or nothing
+#   packages                            1 to test the package sources, with the functions of proxy_sources.sh
 
 # Reads the headers of an answer, and prints the authentication methods that it offers. Cntlm is recognized by its realm,
 # and is added to the list, because its password is not the one in the inventory.
@@ -34,10 +35,10 @@ run_client() (
 	fi
 )
 
-# download KIND ADDRESS: succeeds if the expected content arrives. Returns 2 if the proxy has rejected the credentials.
-download() {
+# Succeeds if the registry answers. Returns 2 if the proxy has rejected the credentials.
+try_registry() {
 	# The beginning of the file is enough to recognize it. wget indents the headers.
-	_said=$(run_client "$2" 2>&1 | head -c 16384 | tr -d '\r\000' | LC_ALL=C sed 's/^ *//')
+	_said=$(run_client "$registry" 2>&1 | head -c 16384 | tr -d '\r\000' | LC_ALL=C sed 's/^ *//')
 	_code=$(printf '%s\n' "$_said" | LC_ALL=C sed -n 's|^HTTP/[0-9.]* \([0-9][0-9][0-9]\).*|\1|p' | tail -n 1)
 	if [ "$_code" = 407 ]; then
 		tell trial "$number 407 $(printf '%s\n' "$_said" | list_login_methods)"
@@ -45,13 +46,8 @@ download() {
 	fi
 
 	_is_page=$(printf '%s\n' "$_said" | LC_ALL=C grep -aciE '<(!doctype html|html|head|body)[ >]')
-	case $1 in
-	apt) _expected='^-----BEGIN PGP SIGNED MESSAGE-----' ;;
-	dnf) _expected='<repomd|<metalink|^https?://[^ ]*$' ;;
-	registry) _expected='^Docker-Distribution-Api-Version:|^WWW-Authenticate: *Bearer' ;;
-	esac
-	if { [ "$_is_page" = 0 ] || [ "$1" = registry ]; } && printf '%s\n' "$_said" | LC_ALL=C grep -aqiE "$_expected"; then
-		tell download "$number $2 ok"
+	if printf '%s\n' "$_said" | LC_ALL=C grep -aqiE '^Docker-Distribution-Api-Version:|^WWW-Authenticate: *Bearer'; then
+		tell download "$number $registry ok"
 		return 0
 	fi
 
@@ -59,10 +55,10 @@ download() {
 	_error=$(printf '%s\n' "$_said" | LC_ALL=C sed -n '/^curl: (23)/d; s/^curl: ([0-9]*) //p; s/^wget: //p
 		/^Proxy tunneling failed\|^ERROR: \|^GnuTLS: \|^OpenSSL: \|^failed: /p' | head -n 1)
 	case $_code:$_is_page:$_error in
-	2??:[1-9]*) tell download "$number $2 page $_code" ;;
-	[345]??:*) tell download "$number $2 status $_code" ;;
-	2??:0:) tell download "$number $2 error the content is not what the server should send" ;;
-	*) tell download "$number $2 error ${_error:-$client got no answer}" ;;
+	2??:[1-9]*) tell download "$number $registry page $_code" ;;
+	[345]??:*) tell download "$number $registry status $_code" ;;
+	2??:0:) tell download "$number $registry error the content is not what the server should send" ;;
+	*) tell download "$number $registry error ${_error:-$client got no answer}" ;;
 	esac
 	return 1
 }
@@ -133,9 +129,9 @@ send_request() {
 	return 1
 }
 
-# select_proxy NUMBER SCHEME HOST PORT URL: sets the proxy that `try_proxy` tests. URL contains the credentials.
+# select_proxy NUMBER SCHEME HOST PORT URL ROUTE: sets the proxy that `try_proxy` tests. ROUTE is URL without credentials.
 select_proxy() {
-	number=$1 proxy_scheme=$2 proxy_host=$3 proxy_port=$4 proxy_url=$5 uses_tls='' client=''
+	number=$1 proxy_scheme=$2 proxy_host=$3 proxy_port=$4 proxy_url=$5 proxy_route=$6 uses_tls='' client=''
 	[ "$proxy_scheme" = http ] || uses_tls=1
 	if command -v curl >/dev/null; then
 		client=curl
@@ -145,26 +141,53 @@ select_proxy() {
 	fi
 }
 
-# try_proxy PURPOSE REQUEST: tests the selected proxy for http, https or ftp. Fails if another test would be useless.
-try_proxy() {
-	_has_worked=
-	# shellcheck disable=SC2086 # three words for each destination
-	set -f && set -- "$1" "$2" $destinations && set +f
-	_purpose=$1 _request=$2
-	shift 2
-	while [ $# -ge 3 ]; do
-		if [ "$1" = "$_purpose" ] && [ -z "$client" ]; then
-			tell download "$number $3 no-client"
-		elif [ "$1" = "$_purpose" ]; then
-			download "$2" "$3"
-			case $? in 0) _has_worked=1 ;; 2) return 1 ;; esac
-		fi
-		shift 3
-	done
-	[ -n "$_has_worked" ] || send_request "$_purpose" "$_request"
+# ask_login_methods URL: prints the authentication methods that the proxy offers for that server, which apt and dnf do
+# not report. The request has no credentials.
+ask_login_methods() {
+	_server=${1#*://}
+	_server=${_server%%/*}
+	case ${1%%:*}:$_server in
+	https:*:*[0-9]) _target="CONNECT $_server" ;;
+	https:*) _target="CONNECT $_server:443" ;;
+	*) _target="GET $1" ;;
+	esac
+	printf '%s HTTP/1.1\r\nHost: %s\r\n%b\r\n' "$_target" "$_server" "${uses_tls:+Connection: close\\r\\n}" |
+		exchange "$proxy_scheme" 2>/dev/null | tr -d '\r' | list_login_methods
 }
 
-# The clients read certificates only from files. This temporary file is all that the test ever writes.
+# try_proxy PURPOSE REQUEST: tests the selected proxy for http, https or ftp. Fails if another test would be useless.
+try_proxy() {
+	_has_worked='' _needs_login=''
+	while read -r _ _url _route _outcome; do
+		[ "$_route" = "$proxy_route" ] || continue
+		case "$_url $_outcome" in
+		"$1":*" ok") _has_worked=1 ;;
+		*" status 407"*) _needs_login=$_url ;;
+		esac
+	done <<-END
+		$tried_sources
+	END
+	if [ -n "$_needs_login" ] && [ -z "$_has_worked" ]; then
+		tell trial "$number 407 $(ask_login_methods "$_needs_login")"
+		return 1
+	fi
+
+	if [ "${registry%%:*}" = "$1" ] && [ -z "$client" ]; then
+		tell download "$number $registry no-client"
+	elif [ "${registry%%:*}" = "$1" ]; then
+		try_registry
+		case $? in 0) _has_worked=1 ;; 2) return 1 ;; esac
+	fi
+	[ -n "$_has_worked" ] || send_request "$1" "$2"
+}
+
+tried_sources=
+if [ "$packages" = 1 ] && find_sources; then
+	tried_sources=$(use_new_settings; list_routes | try_sources)
+	printf '%s\n' "$tried_sources" | sed -n "/./s/^/$n source /p"
+fi
+
+# The clients read certificates only from files.
 trusted=
 if [ -n "$ca" ] && trusted=$(mktemp); then
 	{ cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; printf '%s\n' "$ca"; } >"$trusted" 2>/dev/null

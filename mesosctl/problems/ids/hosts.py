@@ -134,8 +134,9 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "proxy-blocked",
-        meaning="The proxy answers with [a block page](proxy.md#the-proxy-test) when a host asks for a package "
-        "repository or a Docker mirror, so downloads from that server would fail.",
+        meaning="A host reaches a package source now, but [would not with the new proxy "
+        "settings](proxy.md#the-proxy-test). Or the proxy sends a block page instead of the package sources or a "
+        "Docker mirror.",
         advice="Ask the proxy's administrator to allow the server, or add it to `proxy.no_proxy`. If the hosts do not "
         "need it, add `--accept proxy-blocked`.",
     ),
@@ -150,8 +151,8 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "proxy-unreachable",
-        meaning="The hosts have a working proxy, and [none of them can reach the new "
-        "one](proxy.md#the-proxy-test). After the change, their downloads would fail.",
+        meaning="Hosts whose downloads work now [cannot reach the new proxy](proxy.md#the-proxy-test). After the "
+        "change, their downloads would fail.",
         advice="Correct the address and port in `proxy.http` and `proxy.https`. If the new proxy will only start "
         "later, add `--accept proxy-unreachable`.",
     ),

@@ -58,7 +58,10 @@ def record_cluster(folder: Path, output: Path) -> None:
     run("bootstrap --yes")
     run("start-cluster")
     run("keys rotate")
-    run("proxy set --yes", proxy={"http": "http://127.0.0.1:9", "username": "anna", "password": "file:proxy-password"})
+    run(
+        "proxy set --yes --accept proxy-unreachable",
+        proxy={"http": "http://127.0.0.1:9", "username": "anna", "password": "file:proxy-password"},
+    )
     run("app run app.yaml")
     state = folder / "state/record"
     login = f"operator:{(state / 'operator-password').read_text().strip()}"

@@ -17,6 +17,7 @@ from mesosctl.tasks.common import proxy_url
 from tests.unit.fake_hosts import FakeHosts
 
 BLOCK_PAGE = "page 200\ndownload 0 http://mirror.invalid/InRelease page 200"
+SOURCE = "source http://mirror.invalid/ http://mirror.invalid/"
 
 
 class FakeProxy:
@@ -24,14 +25,26 @@ class FakeProxy:
         self.answer = "503"
         self.answer_of_previous = "503"
         self.asked_by = []
+        self.present_downloads = {}
+        """What the host's source does with the present settings, as `ROUTE OUTCOME` by host name."""
+        self.compared_on = []
 
     def ask(self, run, stage, body, *, hosts):
+        if "failed_sources=" in body(hosts[0]):
+            return {host.name: self.try_present_route(host.name) for host in hosts}
         self.asked_by += [host.name for host in hosts]
         answer = PrintedValues("-")
         is_previous = any(" previous 3128 " in body(host) for host in hosts)
         for line in f"trial 0 {self.answer_of_previous if is_previous else self.answer}".splitlines():
             answer.add_line(f"- {line}")
         return {host.name: answer for host in hosts}
+
+    def try_present_route(self, name):
+        self.compared_on.append(name)
+        answer = PrintedValues("-")
+        if name in self.present_downloads:
+            answer.add_line(f"- {SOURCE} {self.present_downloads[name]}")
+        return answer
 
 
 @pytest.fixture
@@ -69,7 +82,7 @@ def names():
 
 def declared_settings():
     cluster = load_inventory(Path("inventory.yaml"))
-    return f"export http_proxy={proxy_url.with_login(cluster.proxy, cluster.proxy.http)}"
+    return f'Acquire::http::Proxy "{proxy_url.with_login(cluster.proxy, cluster.proxy.http)}";'
 
 
 def give_settings(hosts, selected, settings):
@@ -142,6 +155,49 @@ def test_an_unchanged_proxy_that_fails_is_only_a_warning(cli, hosts, proxy, answ
     assert "(http://proxy:3128/)" in cli("proxy set -y").err
 
 
+@pytest.mark.parametrize("command", ["proxy set", "bootstrap"])
+@pytest.mark.parametrize(("answer", "id"), [("503", "proxy-blocked"), ("error refused", "proxy-unreachable")])
+def test_one_host_that_would_lose_a_source_stops_the_change(cli, hosts, proxy, command, answer, id):
+    proxy.answer = f"{answer}\n{SOURCE} http://proxy:3128/ error failed"
+    proxy.present_downloads = {names()[-1]: "direct ok"}
+    printed = cli(f"{command} -y", 4).err
+    assert f"- {names()[-1]}: " in printed
+    assert f"--accept {id}" in printed
+    assert hosts.written == []
+
+    cli(f"{command} -y --accept {id}")
+    assert set(hosts.written) == set(hosts)
+
+
+def test_a_site_without_internet_only_gets_a_warning(cli, proxy):
+    proxy.answer = f"503\n{SOURCE} http://proxy:3128/ status 503"
+    proxy.present_downloads = dict.fromkeys(names(), "direct error no route")
+    assert "the proxy delivers no package source" in cli("proxy set -y").err
+
+
+@pytest.mark.parametrize(("outcome", "comparisons"), [("ok", 0), ("status 503", 1)])
+def test_an_expired_password_is_not_tried_from_every_host(cli, proxy, outcome, comparisons):
+    proxy.answer = f"503\n{SOURCE} http://proxy:3128/ {outcome}"
+    proxy.present_downloads = dict.fromkeys(names(), "http://previous:3128/ status 407")
+    cli("proxy set -y")
+    assert len(proxy.compared_on) == comparisons
+
+
+@pytest.mark.parametrize(("new_route", "code"), [("bypass", 4), ("http://proxy:3128/", 0)])
+def test_new_exceptions_are_refused_only_for_the_losses_that_they_cause(cli, hosts, proxy, new_route, code):
+    give_settings(hosts, names(), f"{declared_settings()}\nexport no_proxy=localhost")
+    proxy.answer = f"503\n{SOURCE} {new_route} error failed"
+    proxy.present_downloads = dict.fromkeys(names(), "http://previous:3128/ ok")
+    assert ("remove this server from no_proxy" in cli("bootstrap -y", code).err) is bool(code)
+
+
+def test_turning_on_the_proxy_for_apt_is_a_change(cli, hosts, proxy):
+    give_settings(hosts, names(), declared_settings().replace("Acquire::http::Proxy ", "export http_proxy="))
+    proxy.answer = f"403\n{SOURCE} http://proxy:3128/ status 403"
+    proxy.present_downloads = dict.fromkeys(names(), "direct ok")
+    assert "[proxy-blocked]" in cli("bootstrap -y", 4).err
+
+
 def test_a_failed_download_is_only_a_warning(cli, proxy):
     proxy.answer = "503\ndownload 0 http://mirror.invalid/InRelease status 503"
     assert "it was not shown that it delivers" in " ".join(cli("proxy set -y").err.split())
@@ -170,6 +226,7 @@ def test_only_a_change_needs_confirmation(cli, hosts, proxy):
         ("407 NTLM", "login-unsupported", 1),
         ("plain", "wrong-scheme", 1),
         (BLOCK_PAGE, "blocked", 1),
+        (f"403\n{SOURCE} http://proxy:3128/ status 403", "undelivered", 1),
     ],
 )
 def test_proxy_test_reports_the_trial(cli, proxy, answer, result, code):
