@@ -10,7 +10,7 @@ The keys of a section are declared on the fields of its dataclass (see `mesosctl
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from mesosctl.settings import nodes
@@ -30,14 +30,24 @@ class Section(Kind):
 
     The function `finish` is called with the values by key, before the instance is created. It may change the values,
     and it reports problems that involve several keys of the section.
+
+    `misplaced` has the advice for each key that people expect in this section, but that belongs elsewhere.
     """
 
-    def __init__(self, model: type[Any], *, keys: Iterable[Key] | None = None, finish: Finish | None = None) -> None:
+    def __init__(
+        self,
+        model: type[Any],
+        *,
+        keys: Iterable[Key] | None = None,
+        finish: Finish | None = None,
+        misplaced: Mapping[str, str] | None = None,
+    ) -> None:
         self.model = model
         self.keys = {key.name: key for key in (collect_keys(model) if keys is None else keys)}
         self.expected = "a mapping with the keys " + ", ".join(self.keys)
         self._keys_by_name_or_synonym = {word: key for key in self.keys.values() for word in (key.name, *key.synonyms)}
         self._finish = finish
+        self._misplaced = misplaced or {}
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         values = self.read_values(node, path, reader)
@@ -122,6 +132,14 @@ class Section(Kind):
             return ""
 
         closest_word = find_closest_match(word, self._keys_by_name_or_synonym)
+        is_top_level_key = bool(path) and not closest_word and reader.elsewhere(word) == word
+        if word in self._misplaced or is_top_level_key:
+            advice = self._misplaced.get(word, "it belongs at the top level, without indentation")
+            reader.error(word_node, f"unknown key `{word}`{where}; {advice}", expected="one of " + ", ".join(self.keys))
+            # The value may contain a password.
+            reader.hide_rest_of_line(value.mark)
+            return ""
+
         # If no key of this section is close, `reader.elsewhere` suggests a key of that name in another section.
         reader.error(
             word_node,

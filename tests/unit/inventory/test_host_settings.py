@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 import yaml
@@ -12,7 +13,7 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
-from mesosctl.inventory.load import load_inventory, read
+from mesosctl.inventory.load import load_inventory, read, read_bytes
 from mesosctl.runtime.flags.kinds import DOMAIN
 from mesosctl.runtime.resources import Resources
 from mesosctl.tasks.docker import registries
@@ -139,3 +140,14 @@ def test_mirrors_are_refused_where_docker_would_not_start_again(inventory, engin
 def test_a_mirror_with_a_path_is_refused(inventory):
     (problem,) = read(inventory(docker={"mirrors": ["https://mirror.example/v2"]})).problems
     assert problem.suggestion == "https://mirror.example"
+
+
+@pytest.mark.parametrize(
+    ("key", "advice"), [("ssh", "only in the top-level `hosts`"), ("proxy", "belongs at the top level")]
+)
+def test_a_misplaced_key_is_not_suggested_in_place_of_itself(key: str, advice: str, tmp_path: Path) -> None:
+    text = f"masters: [m1]\nagents: [a1]\nhost_settings:\n  a1: {{{key}: {{password: hunter2}}}}\n"
+    [problem] = read_bytes(text.encode(), tmp_path / "inventory.yaml").errors
+    assert advice in problem.message
+    assert not problem.suggestion
+    assert "hunter2" not in str(problem)
