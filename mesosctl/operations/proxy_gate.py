@@ -20,6 +20,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem, merge_problems
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.common.proxy_url import format_login
+from mesosctl.tasks.proxy_overrides.commands import is_new_with_overrides
 
 UNREACHABLE = "proxy-unreachable"
 BLOCKED = "proxy-blocked"
@@ -62,6 +63,9 @@ def check_changed_proxy_settings(
     changes_no_proxy = any(proxy_present.has_different_no_proxy(context.cluster, text) for text in current_settings)
     switching_hosts = {host.name for hosts in previous_proxies.values() for host in hosts}
     switching_hosts |= {host.name for host in reached_hosts if always or _gives_proxy_to_apt(context, host)}
+    switching_hosts |= {
+        host.name for host in reached_hosts if is_new_with_overrides(context.cluster, host, context.facts[host.name])
+    }
     if not (switching_hosts or changes_no_proxy):
         return
 
@@ -81,6 +85,13 @@ def check_changed_proxy_settings(
         if relevant := [loss for loss in losses if name in switching_hosts or loss.is_caused_by_no_proxy]:
             problems.append(_describe_losses(name, relevant, trials.get(name, ())))
     refuse(merge_problems(problems), context.accepted, command=command)
+
+    # An older setting may be a host's only way out, so it stays after a failed test, even with `--accept`.
+    failed_hosts = {name for problem in problems for name in problem.hosts}
+    for name, results in trials.items():
+        has_passed = name not in failed_hosts and not any(trial.result.is_failure for trial in results)
+        if has_passed and (always or not context.facts[name].enabled):
+            context.survey.may_disable_overrides.add(name)
 
     for hosts, trial in group_by_finding(trials):
         if trial.result is not TrialResult.ACCEPTED or trial.fix:

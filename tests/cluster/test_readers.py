@@ -161,8 +161,8 @@ def test_an_old_proxy_is_found_in_the_real_environments(cluster: Cluster) -> Non
     overrides = cluster.report("proxy", "show", expect=ExitCode.FAILED)["overrides"]["h1"]
     cluster.sh("h1", "sed -i /_proxy=/d /etc/environment /etc/profile; systemctl unset-environment HTTP_PROXY")
     assert [override["message"] for override in overrides] == [
-        "/etc/profile overrides the inventory's proxy for login shells: it sets 127.0.0.1:8",
         "/etc/environment overrides the inventory's proxy for SSH commands: it sets 127.0.0.1:7",
+        "/etc/profile overrides the inventory's proxy for login shells: it sets 127.0.0.1:8",
         "the variable HTTP_PROXY overrides the inventory's proxy for systemd's units: it sets 127.0.0.1:9",
     ]
 

@@ -1,4 +1,4 @@
-"""The hosts' programs that try a proxy and look for overriding files, against real proxies and tools."""
+"""The hosts' programs that try a proxy, against real proxies and tools."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ import pytest
 
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection.proxy import proxy_answers, proxy_losses, proxy_overrides, proxy_trial
+from mesosctl.facts.proxy import ProxyTrial, TrialResult
+from mesosctl.inspection.proxy import proxy_answers, proxy_losses, proxy_trial
 from mesosctl.inspection.proxy.proxy_trial import Destinations
-from mesosctl.model import Cluster, Host, Proxy, ProxyTools, ProxyUrl, Role, Secret
+from mesosctl.model import Proxy, ProxyUrl, Secret
 from tests import company_proxy, proxies
 from tests.company_proxy import CompanySquid
 from tests.ports import free_port
@@ -388,63 +388,3 @@ def test_the_download_leaves_nothing_and_has_no_password_in_arguments(
     assert "p@ss" not in calls
     assert "p%40ss" not in calls
     assert list((host.folder / "tmp").iterdir()) == []
-
-
-OLD = "http://joe:s3@c/ret@old:3000/"
-OURS = "http://anna:p%40ss@new:3128"
-DROP_INS = "/etc/systemd/system/docker.service.d"
-MAVEN = (
-    "<settings><proxies><proxy><id>%s</id><host>old</host><port>3000</port></proxy><proxy><id>%s</id></proxy></proxies>"
-)
-
-
-def overrides(root: Path, path: str, content: str, **tools: bool) -> list[ProxyOverride]:
-    file = root / path[1:]
-    file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(f"{content}\n")
-    proxy = behind(ProxyUrl("http", "new", 3128), "p@ss", tools=ProxyTools(**tools))
-    host = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
-    cluster = Cluster(name="c", path=Path("inventory.yaml"), state_dir=Path("state"), hosts=(host,), proxy=proxy)
-    return proxy_overrides.parse_overrides(proxy, answer_to(proxy_overrides.build_program(cluster, host, str(root))))
-
-
-@pytest.mark.parametrize(
-    ("switch", "path", "content", "instead"),
-    [
-        ("packages", "/etc/apt/apt.conf", f'Acquire::http::Proxy "{OLD}";', "old:3000"),
-        ("packages", "/etc/apt/apt.conf.d/proxy.conf", 'Acquire { https { Proxy "DIRECT"; }; };', "no proxy"),
-        ("git", "/root/.gitconfig", f"[http]\nproxy = {OLD}", "old:3000"),
-        ("git", "/root/.config/git/config", "[http]\nproxy = http://anna:s3@new:3128", "another login"),
-        ("git", "/etc/gitconfig", "# END mesosctl proxy\n[http]\nproxy =", "no proxy"),
-        ("wget", "/root/.wgetrc", f"# END mesosctl proxy\nhttp_proxy = {OLD}", "old:3000"),
-        ("docker", "/etc/docker/daemon.json", f'{{"proxies": {{"https-proxy": "{OLD}"}}}}', "old:3000"),
-        ("docker", f"{DROP_INS}/https-proxy.conf", f'[Service]\nEnvironment="HTTPS_PROXY={OLD}"', "old:3000"),
-        ("profile", "/etc/profile.d/zz.sh", f"export http_proxy='{OLD}'", "old:3000"),
-        ("profile", "/root/.bashrc", f"HTTPS_PROXY={OLD}; export HTTPS_PROXY", "old:3000"),
-        ("maven", "/root/.m2/settings.xml", MAVEN % ("old", "mesosctl-http") + "</settings>", "old:3000"),
-    ],
-)
-def test_a_file_that_wins_is_named(tmp_path: Path, switch: str, path: str, content: str, instead: str) -> None:
-    [override] = overrides(tmp_path, path, content)
-    assert override.path == path
-    assert override.message.endswith(f": it sets {instead}")
-    assert overrides(tmp_path, path, content, **{switch: False}) == []
-
-
-@pytest.mark.parametrize(
-    ("path", "content"),
-    [
-        ("/etc/apt/apt.conf", f'Acquire::http::Proxy "{OURS}";\n// Acquire::https::Proxy "{OLD}";'),
-        ("/etc/apt/apt.conf", f'Acquire::http::Proxy::mirror "DIRECT";\nAcquire::ftp::Proxy "{OLD}";'),
-        ("/etc/apt/apt.conf.d/01proxy", f'Acquire::http::Proxy "{OLD}";'),
-        ("/etc/apt/apt.conf.d/99proxy.bak", f'Acquire::http::Proxy "{OLD}";'),
-        ("/etc/gitconfig", f"[http]\nproxy = {OLD}\n# END mesosctl proxy"),
-        ("/etc/docker/daemon.json", '{"userland-proxy": false}'),
-        ("/etc/docker/daemon.json", '{"proxies": '),
-        (f"{DROP_INS}/10-proxy.conf", f"Environment=HTTP_PROXY={OLD}"),
-        ("/root/.bashrc", f"# http_proxy={OLD}\nexport HTTP_PROXY=$http_proxy\nalias old='http_proxy={OLD} curl'"),
-        ("/root/.m2/settings.xml", MAVEN % ("mesosctl-http", "old") + "</settings>"),
-    ],
-)
-def test_a_file_that_loses_or_agrees_is_not_named(tmp_path: Path, path: str, content: str) -> None:
-    assert overrides(tmp_path, path, content) == []

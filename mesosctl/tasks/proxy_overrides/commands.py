@@ -50,7 +50,7 @@ def build_reset_commands(cluster: Cluster, facts: Facts) -> list[Resource]:
     for file in facts.proxy_overrides.files:
         if file.note:
             command = _build_command(edits.plan_restoration(cluster, file), facts)
-            name = f"edit of {command.name}"
+            name = f"edit of the older proxy in {file.path}"
             commands.append(replace(command, name=name, check="[ 1 ]", apply=":", revert=command.apply))
     return commands
 
@@ -68,7 +68,7 @@ def _build_command(edit: FileEdit, facts: Facts) -> Command:
     reloads_systemd = "systemd" in file.kinds and facts.init == "systemd"
 
     return Command(
-        name=f"older proxy in {location}",
+        name=f"{action} {location}",
         check=f"{preamble}is_edited",
         apply=f"{preamble}edit_file" + (" && systemctl daemon-reload" if reloads_systemd else ""),
         notify=(facts.docker_engine.service,) if restarts_docker else (),
