@@ -290,7 +290,9 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
         re.escape(proxy.host) for proxy in (cluster.proxy.http, cluster.proxy.https) if proxy
     )
     paths = " ".join(map(shlex.quote, [*user_files, *ROOT_ONLY_FILES]))
-    files_with_proxy = host.run(f"grep -lE '{proxy_hosts_pattern}' {paths} 2>/dev/null").stdout.splitlines()
+    # An older setting that mesosctl has disabled may name the same server.
+    pattern = f"^(?!.*disabled.by.mesosctl).*({proxy_hosts_pattern})"
+    files_with_proxy = host.run(f"grep -lP '{pattern}' {paths} 2>/dev/null").stdout.splitlines()
 
     modes = {path: host.check_output("stat -c %%a %s", path) for path in files_with_proxy}
     readable_by_others = [path for path, mode in modes.items() if int(mode, 8) & 0o077]
