@@ -7,6 +7,8 @@ nothing. The folder is then copied, and the original is marked as superseded.
 from __future__ import annotations
 
 import os
+import shutil
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 
@@ -16,6 +18,8 @@ from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.record import Record, find_folder_with_id, list_cached_records, read_cached
 from mesosctl.model.state import ClusterState, is_inventory_listed, list_folders_named, read_lines_or_empty
 from mesosctl.security import vault
+
+_SOFTWARE_CACHES = ("bundles", "downloads")
 
 
 def list_former_folders(cluster: DeclaredCluster) -> list[tuple[ClusterState, Record]]:
@@ -62,13 +66,15 @@ def copy_former_folder(cluster: DeclaredCluster, record: Record) -> ClusterState
         if not existing or existing.superseded.exists():
             with lock_state_folder(target):
                 _copy_files(source, target)
+                _link_software_caches(source, target)
         write_private(source.superseded, f"{target.folder}\n")
     return target
 
 
 def _is_unused(state: ClusterState) -> bool:
-    """Whether a folder is missing, or has only what `hosts trust` and refused commands leave behind."""
+    """Whether a folder is missing, or has only what `hosts trust`, plans and refused commands leave behind."""
     leftovers = {state.known_hosts, state.audit, state.lock, state.superseded}
+    leftovers.update(state.folder / name for name in _SOFTWARE_CACHES)
     return not os.path.lexists(state.folder) or (state.folder.is_dir() and leftovers >= set(state.folder.iterdir()))
 
 
@@ -95,6 +101,13 @@ def _copy_files(source: ClusterState, target: ClusterState) -> None:
     for name, content in contents.items():
         write_private(target.folder / name, content)
     target.superseded.unlink()
+
+
+def _link_software_caches(source: ClusterState, target: ClusterState) -> None:
+    """Share the cached archives through hard links. An archive that cannot be linked is fetched again when needed."""
+    for name in _SOFTWARE_CACHES:
+        with suppress(OSError):
+            shutil.copytree(source.folder / name, target.folder / name, copy_function=os.link, dirs_exist_ok=True)
 
 
 def recover_ca_key(cluster: DeclaredCluster) -> ClusterState | None:

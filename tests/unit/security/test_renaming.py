@@ -50,7 +50,10 @@ def test_only_a_real_run_copies_the_keys(team):
     assert (read_files(anna.state), team.hosts.snapshot()) == before
     assert not live.folder.exists()
 
+    (anna.state.folder / "downloads").mkdir()
+    (anna.state.folder / "downloads/archive").write_text("cached")
     anna.run(RENAME)
+    assert (live.folder / "downloads/archive").read_text() == "cached"
     assert read_keys(live) == read_keys(anna.state) == keys
     anna.run("plan")
     anna.check_out(small("live", agents=("a1", "a2")))
