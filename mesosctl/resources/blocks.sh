@@ -7,7 +7,7 @@ block() {
 	_block_range="\\|^$4\$|,\\|^$5\$|"
 
 	read_block "$1" "$4"
-	if [ "$_block_present" = "$_block_wanted" ] && [ -z "$_block_open_mode" ]; then say "$1" ok; return; fi
+	if [ "$_block_present" = "$_block_wanted" ] && [ -z "$_block_open_mode" ]; then say_unchanged "$1" send_old_block "$2"; return; fi
 
 	announce_block "$1"
 	notify "$1" "$_block_readers"
@@ -64,7 +64,11 @@ announce_block() {
 		_why="mode $_block_open_mode"
 		say "$1" does permissions
 	fi
+	send_old_block "$1"
+}
 
+# send_old_block INDEX: the present block, for a diff.
+send_old_block() {
 	if sends_diffs; then
 		printf '%s\n' "$_block_present" | base64 -w 0 | { printf '%s %s old ' "$n" "$1"; cat; echo; }
 	fi

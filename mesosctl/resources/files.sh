@@ -61,7 +61,7 @@ has_content() {
 
 # put_permissions INDEX MODE OWNER PATH NOTIFY: for a file whose content is right.
 put_permissions() {
-	if same "$2" "$3" "$4"; then say "$1" ok; return; fi
+	if same "$2" "$3" "$4"; then say_unchanged "$1" old "$4"; return; fi
 
 	_why="mode and owner $(stat -L -c '%a %U:%G' "$4") become $2 $3"
 	say "$1" does permissions

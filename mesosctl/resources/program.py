@@ -55,6 +55,7 @@ PRELUDE_FILES = (
     "prelude",
     "files",
     "blocks",
+    "conffiles",
     "home_files",
     "archives",
     "directories",
@@ -79,6 +80,13 @@ _PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/
 
 STATE_DIR = "/var/lib/mesosctl"
 """The folder in which a host keeps what `mesosctl reset` needs to undo changes. The prelude calls it `$S`."""
+
+PACKAGE_BY_CONFFILE = {
+    "/etc/wgetrc": "wget",
+    "/etc/default/docker": "docker.io",
+    "/etc/init.d/zookeeper": "zookeeperd",
+}
+"""The files that mesosctl may create although a Debian package ships them. See `conffiles.sh`."""
 
 SAFE_PATH = re.compile(r"/[A-Za-z0-9_.,:@%+=/~-]*")
 """Matches the paths that a resource may have. The program puts paths into lists without quoting them."""
@@ -428,7 +436,7 @@ def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) ->
         yield (
             _compile_directory(item, index)
             if isinstance(item, Directory)
-            else _hide_old_content(item, _compile_file(item, index, write))
+            else _hide_old_content(item, _compile_diversion(item.path, index) + _compile_file(item, index, write))
         )
     if write:
         yield "flush\n"
@@ -442,6 +450,16 @@ def _hide_old_content(item: Resource, step: str) -> str:
     """
     is_hidden = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
     return f"hush=1\n{step}hush=\n" if is_hidden else step
+
+
+def _compile_diversion(path: str, index: int) -> str:
+    """Return the call that precedes writing a package's configuration file, or "" for any other file."""
+    return f"divert_conffile {index} {path} {PACKAGE_BY_CONFFILE[path]}\n" if path in PACKAGE_BY_CONFFILE else ""
+
+
+def _compile_diversion_removal(path: str, index: int) -> str:
+    """Return the call that follows restoring a package's configuration file, or "" for any other file."""
+    return f"\nundivert_conffile {index} {path}" if path in PACKAGE_BY_CONFFILE else ""
 
 
 def _compile_directory(item: Directory, index: int) -> str:
@@ -567,7 +585,8 @@ def _compile_block(item: Block, text: str, index: int) -> str:
         _format_owner(item),
         _format_notified(item),
     )
-    return f"block {index} {words}"
+    step = f"block {index} {words}"
+    return _compile_diversion(item.path, index) + step if text else step + _compile_diversion_removal(item.path, index)
 
 
 def _format_home_file(item: HomeBlock | HomeFile | HomeFileReverted, warning: str = "") -> str:
@@ -600,7 +619,7 @@ def _compile_revert(resource: Resource, index: int) -> str:
 @_compile_apply.register
 def _(item: FileReverted, index: int) -> str:
     arguments = _quote_words(_require_safe_path(item.path), _escape_path(item.path), _format_notified(item))
-    return f"restore {index} {arguments}"
+    return f"restore {index} {arguments}{_compile_diversion_removal(item.path, index)}"
 
 
 @_compile_revert.register
