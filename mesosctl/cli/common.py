@@ -125,7 +125,8 @@ accept_option = click.option(
     "accepted",
     metavar="REFUSAL",
     multiple=True,
-    help="Continue although a safety check refuses. REFUSAL is the id in its message. This can lose data. Repeatable.",
+    help="Continue although a check refuses. REFUSAL is the id in its message. Some checks protect data, so read "
+    "`mesosctl explain REFUSAL` first. Repeatable.",
 )
 diff_option = click.option("--diff", is_flag=True, help="Show changes to files as diffs.")
 dry_run_option = click.option(
