@@ -1,10 +1,13 @@
 # OS packages. A part of the prelude: see prelude.sh. The variable local_source may name the folder of a package source
 # that is used instead of the host's own (operations/bundles/offline.sh).
 
-# source_options MANAGER: prints the options that select local_source. Red Hat's plugins would call their servers, and
-# rewrite redhat.repo.
+# source_options MANAGER: prints the options that select local_source, or else those of the host's sources that work. With
+# local_source, Red Hat's plugins would call their servers, and rewrite redhat.repo.
 source_options() {
-	[ -n "${local_source:-}" ] || return 0
+	if [ -z "${local_source:-}" ]; then
+		if [ "$1" = apt ]; then echo "${working_lists-}"; else echo '--setopt=*.skip_if_unavailable=1'; fi
+		return
+	fi
 	case $1 in
 	apt) echo "-c $local_source/apt.conf" ;;
 	*) echo "--setopt=reposdir=$local_source --setopt=cachedir=$local_source/cache --repo=mesosctl-bundle" \
@@ -107,15 +110,65 @@ removed() {
 		removing && /^ [^ ]/ { gone($1) }
 		{ package = $1 }
 		function gone(name) {
-			sub(/\.(noarch|x86_64|aarch64|i[3-6]86)$/, "", name)
+			sub(/\.(noarch|x86_64(_v[0-9])?|aarch64|i[3-6]86)$/, "", name)
 			if (!seen[name]++ && !index(names, " " name " ") && !index(names, " " name "=")) print name
 		}' | sort | tr '\n' ' '
 }
 
-# apt_update INDEX: a source that cannot be reached is no error to apt; what it warns of is kept for a failing install.
+# apt_update INDEX: a broken source matters only if the installation fails. So apt's complaints are kept in _warned for
+# that case. With pauses between its retries, apt 2.6 can wait for ever on a dead list of mirrors.
 apt_update() {
-	patiently "$1" manage apt update || fail "$1" "apt-get cannot update the package lists$_late" "$_out"
-	_warned=$(printf '%s\n' "$_out" | grep '^W: ')
+	patiently "$1" manage apt -o Acquire::Retries::Delay=false update || [ -z "$_late" ] ||
+		fail "$1" "apt-get cannot update the package lists$_late" "$_out"
+	_warned=$(printf '%s\n' "$_out" | sed -n '/^Err:/{N;p;d;}; /^[WE]: /p')
+	# A download has a number, and only its last line counts: apt may succeed with another compression.
+	_broken=$(printf '%s\n' "$_out" | awk '
+		/^(Err|Get|Hit|Ign):/ { sub(/^cdrom:.*/, "cdrom:", $2); failed[substr($1, 5)] = /^Err/ ? $2 : "" }
+		END { for (number in failed) print failed[number] }' | sort -u)
+	for _source in $_broken; do note_broken_source "$1" "$_source"; done
+}
+
+# dnf_update INDEX: the same for dnf, which says why a repository is broken only if it may not skip it.
+dnf_update() {
+	if [ -z "${dnf_errors-}" ]; then
+		patiently "$1" manage dnf --setopt='*.skip_if_unavailable=0' makecache && return
+		[ -z "$_late" ] || return 1
+		dnf_errors=$_out
+		_broken=$(printf '%s\n' "$_out" | sed -n "s/.* metadata for repo '\([^']*\)'.*/\1/p")
+		for _source in $_broken; do note_broken_source "$1" "$_source"; done
+	fi
+	_warned=$dnf_errors
+	patiently "$1" manage dnf makecache
+}
+
+# note_broken_source INDEX SOURCE: once for each source.
+note_broken_source() {
+	case "${noted_sources-} " in *" $2 "*) return ;; esac
+	noted_sources="${noted_sources-} $2"
+	say "$1" note "the package source $2 cannot be read; mesosctl check shows why"
+}
+
+# with_working_sources INDEX COMMAND…: runs an installation with apt. apt keeps the list of an absent disc or a dead server,
+# and may choose a version that only this source has. The command is then repeated with new, temporary lists, which lack
+# such sources.
+with_working_sources() {
+	_resource=$1
+	shift
+	"$@" && return
+	case $_late:$_out in
+	:*"Failed to fetch cdrom:"*) ;;
+	:*"Failed to fetch"*) [ -n "$_warned" ] || return 1 ;;
+	*) return 1 ;;
+	esac
+
+	_first_out=$_out _lists=/var/lib/apt/mesosctl-lists
+	rm -rf $_lists && mkdir -m 755 $_lists $_lists/partial || return 1
+	working_lists="-o Dir::State::Lists=$_lists -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o Acquire::Languages=none"
+	apt_update "$_resource"
+	"$@"
+	_status=$? working_lists= _out=$_first_out$nl$_out
+	rm -rf $_lists
+	return $_status
 }
 
 # add INDEX MANAGER NAMES SPARED: installs packages, and removes none but those in SPARED.
@@ -123,7 +176,7 @@ add() {
 	if [ "$2" != apt ]; then
 		_sshd=
 		if [ "$2" = dnf ]; then
-			patiently "$1" manage dnf makecache || return
+			dnf_update "$1" || return
 			! rehearse dnf install "$3" || _sshd=$(openssh_for dnf "$(upgraded)")
 		fi
 		# the protection holds against packages that replace others, too
@@ -131,6 +184,11 @@ add() {
 		patiently "$1" manage "$2" install --setopt="protected_packages=$_kept" $3 $_sshd
 		return
 	fi
+	with_working_sources "$1" apt_add "$@"
+}
+
+# apt_add INDEX MANAGER NAMES SPARED: one attempt of `add` with apt.
+apt_add() {
 	_only=--no-remove
 	if [ -n "$4" ]; then
 		_only=
@@ -248,7 +306,7 @@ besides() {
 	case $1 in
 	apt) _told=$(apt-get ${apt_lists:-} -s -q install --no-install-recommends --allow-downgrades $2 2>&1) || return 1 ;;
 	*)
-		_told=$(timeout 120 "$1" --assumeno install $2 2>&1)
+		_told=$(timeout 120 "$1" $(source_options "$1") --assumeno install $2 2>&1)
 		case $_told in *"Transaction Summary"*) ;; *) return 1 ;; esac
 		;;
 	esac
