@@ -2,7 +2,7 @@
 
 The ordinary facts describe only the host itself. The deep facts also cover the host's network, and come from two
 scripts. `deep_facts.sh` resolves the names of other hosts, and tries to connect to their ports. In that script, such a
-connection attempt is called a "knock". `prerequisites.sh` tests the package sources, and the folders in which services
+connection attempt is called a "knock". `prerequisites.sh` tests the host's size, and the folders in which services
 will keep data. `render_script` returns the text of a script, preceded by assignments of shell variables.
 
 The code is appended to the shell program that gathers the ordinary facts. The code reports each result with the shell
@@ -18,18 +18,16 @@ from mesosctl.facts import root_login
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
-from mesosctl.tasks.common import is_named_after_ssh_only_address, proxy_url
+from mesosctl.tasks.common import is_named_after_ssh_only_address
 from mesosctl.tasks.mesos import interpreter
-from mesosctl.tasks.packages.balancers import acme_packages
-from mesosctl.tasks.proxy import package_managers
 from mesosctl.templates.filters import sh
 
 
-def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True, package_sources: bool = True) -> str:
+def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
     """Return the shell code that tests the host's name lookups, its connections to other hosts, and root's SSH login.
 
-    With `prerequisites`, the code also tests Python, disk space and, unless `package_sources` is false, the package
-    sources. The code must run after facts/host.sh, which gathers the ordinary facts.
+    With `prerequisites`, the code also tests Python and disk space. The code must run after facts/host.sh, which
+    gathers the ordinary facts.
     """
     connections = list(ports.list_outgoing_connections(cluster, host))
     hosts = (host, *(other for other, _ in connections))
@@ -41,12 +39,11 @@ def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True, p
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
     }
 
-    # The lookups and connection attempts run in the background, and the program must wait for them. `prerequisites.sh`
-    # does that waiting. If that script is left out, a plain `wait` takes its place.
-    final_part = (
-        _build_prerequisites_query(cluster, host, package_sources=package_sources) if prerequisites else "wait\n"
-    )
-    return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + final_part
+    program = render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster)
+    if prerequisites:
+        program += _build_prerequisites_query(cluster, host)
+    # The lookups and connection attempts run in the background.
+    return program + "wait\n"
 
 
 def build_knock_program(targets: Iterable[tuple[str, int]]) -> str:
@@ -67,31 +64,9 @@ def _build_root_login_query(cluster: Cluster) -> str:
     return f"master={sh(masters[0].ip)}\n{root_login.SSHD_SETTINGS_COMMAND} | {report_lines}\n"
 
 
-def _build_prerequisites_query(cluster: Cluster, host: Host, *, package_sources: bool) -> str:
-    """Return shell code that checks the host's Python, its free disk space and its package sources.
-
-    The package sources are tried with the proxy settings that `bootstrap` will write, instead of the host's current
-    settings.
-    """
-    exports = [f"export {name}={sh(value)}" for name, value in proxy_url.list_package_manager_variables(cluster)]
-    # `manager_proxy` is shell code that exports the proxy variables for the package manager, or `:` if there are none.
-    # `apt_conf` and `dnf_conf` are the proxy settings for apt and dnf, and `apt_name` is the name of apt's file.
-    # `from_epel` lists packages that the RHEL family has only in EPEL. `skip_sources` means that no package source is
-    # tested, as with an offline bundle. `docker` means that the disk space for Docker's data is checked too.
+def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
+    """Return shell code that checks the host's Python and its free disk space."""
     variables = {
-        "manager_proxy": "; ".join(exports) or ":",
-        "proxy_ca": "".join(cluster.proxy.authorities),
-        "apt_name": package_managers.APT_CONF.rpartition("/")[2],
-        "apt_conf": package_managers.render_apt_conf(cluster),
-        "dnf_conf": package_managers.render_dnf_conf(cluster),
-        # The inventory's `docker.source` says where Docker comes from. The value `docker` always uses Docker's own
-        # repository, so its URL goes into `repositories`, which the script always tests. The value `auto` uses that
-        # repository only if the distribution has no Docker package. The URL then goes into `without_apt`, which the
-        # script tests only on such distributions.
-        "repositories": _get_docker_repository(cluster, host, "docker"),
-        "without_apt": _get_docker_repository(cluster, host, "auto"),
-        "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",
-        "skip_sources": "1" if cluster.bundle or not package_sources else "",
         "data_folders": "\n".join(list_data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",
     }
@@ -109,8 +84,3 @@ def list_data_folders(cluster: Cluster, host: Host) -> list[str]:
     for component in components.list_components(host):
         folders += component.folders(cluster, host).all
     return list(dict.fromkeys(folders))
-
-
-def _get_docker_repository(cluster: Cluster, host: Host, source: str) -> str:
-    """Return the URL of Docker's repository if the host is an agent and `docker.source` is `source`, or else ""."""
-    return f"{cluster.docker.repository}/" if host.has(Role.AGENT) and cluster.docker.source == source else ""

@@ -96,9 +96,9 @@ def gather(
 
     - PREFLIGHT, the results of network tests, is gathered with `deep`.
     - OCCUPANTS, the other programs that use mesosctl's files or ports, is also gathered with `deep`.
-    - PREREQUISITES, such as free disk space, is gathered only if both `deep` and `prerequisites` are true. It
-      includes a download from each package source, unless `package_sources` is false.
+    - PREREQUISITES, such as free disk space, is gathered only if both `deep` and `prerequisites` are true.
     - PACKAGES, a prediction of what installing packages would change, is never gathered here.
+    - SOURCES, the test of the package sources, is never gathered here either.
 
     The groups that were not gathered are marked as missing in the result. Raises TransportError if the host could not
     be locked, or if the program's output is incomplete.
@@ -113,7 +113,6 @@ def gather(
             lock=lock,
             deep=deep,
             prerequisites=prerequisites,
-            package_sources=package_sources,
         ),
         reader.add_line,
     )
@@ -126,7 +125,9 @@ def gather(
     # Record when the host's certificates expire, so that the command can print a warning before it exits.
     certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
-        omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
+        omitted = [Extra.PACKAGES, Extra.SOURCES]
+        if not prerequisites:
+            omitted.append(Extra.PREREQUISITES)
         return add_occupants(cluster, host, mark_not_gathered(gathered, *omitted), execute)
     return mark_not_gathered(gathered, *Extra)
 
@@ -139,7 +140,6 @@ def _build_facts_program(
     lock: Lock | None,
     deep: bool,
     prerequisites: bool,
-    package_sources: bool,
 ) -> str:
     """Return the sh program that prints a host's facts. It begins with the variables that the `.sh` files expect."""
     settings = {
@@ -159,9 +159,7 @@ def _build_facts_program(
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
     body = [f"{variables}\n", ASK_SSHD, _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
     if deep:
-        body.append(
-            deep_facts.build_program(cluster, host, prerequisites=prerequisites, package_sources=package_sources)
-        )
+        body.append(deep_facts.build_program(cluster, host, prerequisites=prerequisites))
     return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
@@ -260,8 +258,6 @@ class FactsReader(PrintedValues):
             + tuple(_parse_proc_socket(value) for value in self.all("socket")),
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},
             port_probes=dict(parse_port_probe(value) for value in self.all("knock")),
-            sources=dict(self.pairs("source")),
-            unoffered_packages=tuple(self.all("unoffered")),
             time_service=self.first("time_service"),
             certificates=certificate_expiry.parse_certificate_answers(self.all("certificates")),
             replaced_python=self.first("python_replaced"),

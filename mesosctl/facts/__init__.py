@@ -17,6 +17,7 @@ from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import Occupant, OwnershipFacts
+from mesosctl.facts.package_sources import SourceFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyFiles
 from mesosctl.facts.proxy_overrides import OverrideFacts
 from mesosctl.facts.record import RecordFacts
@@ -141,13 +142,7 @@ class Facts:
 
     It is `open`, `refused`, `silent` (no answer in time) or `unreachable`.
     """
-    sources: Mapping[str, str] = field(default_factory=dict)
-    """By the URL of each package source, the error of a test download, or "" if the download worked."""
-    unoffered_packages: tuple[str, ...] = ()
-    """The needed packages that none of the host's repositories has.
-
-    Each entry is the name of a package from EPEL, or a name pattern for the package with the running kernel's modules.
-    """
+    sources: SourceFacts = field(default_factory=SourceFacts)
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
     certificates: tuple[Expiry, ...] = ()

@@ -21,6 +21,8 @@ class Extra(Enum):
     """The files, directories and listening processes of other programs that are in mesosctl's way."""
     PACKAGES = ("packages",)
     """Which other packages would be removed or upgraded by installing the missing ones."""
+    SOURCES = ("sources",)
+    """Which package sources work, and whether they have the missing packages."""
     PREFLIGHT = (
         *("listeners", "names", "port_probes", "cloud_init_hosts", "cgroup", "memory_cgroup", "clusterd"),
         "root_login",
@@ -29,8 +31,8 @@ class Extra(Enum):
     fault.
     """
     PREREQUISITES = (
-        *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker", "sources"),
-        *("unoffered_packages", "time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
+        *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker"),
+        *("time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
     """The other facts of `mesosctl check`. They only show whether a host is fit for an installation."""
 

@@ -15,12 +15,11 @@ from mesosctl.tasks.network.addresses import resolve_addresses
 from mesosctl.tasks.network.ssh_ports import resolve_ssh_ports
 
 
-def gather_deeply(run: Run, *, prerequisites: bool = True, package_sources: bool = True) -> None:
+def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
     """Fill `run.facts` with deep facts, and update `run.cluster` with the hosts' current addresses and SSH ports.
 
     With `prerequisites`, the facts also cover what an installation needs, such as free disk space. Findings that look
-    like a wrong clock or a blocked port are measured again at the end. Without `package_sources`, nothing is
-    downloaded from the hosts' package sources.
+    like a wrong clock or a blocked port are measured again at the end.
     """
     if not all(is_address(host.ip) for host in run.hosts):
         # Some hosts are listed by name. Find their IP addresses first, because a name may be an alias from this
@@ -28,13 +27,13 @@ def gather_deeply(run: Run, *, prerequisites: bool = True, package_sources: bool
         run.gather()
         _update_targets(run)
 
-    run.gather(deep=True, prerequisites=prerequisites, package_sources=package_sources)
+    run.gather(deep=True, prerequisites=prerequisites)
     previous_cluster = run.cluster
     _update_targets(run)
     # If the facts have revealed different addresses or ports, the connection tests have used wrong targets. Repeat
     # them.
     if _list_targets(previous_cluster) != _list_targets(run.cluster):
-        run.gather(deep=True, prerequisites=prerequisites, package_sources=package_sources)
+        run.gather(deep=True, prerequisites=prerequisites)
 
     confirm_findings(run)
 

@@ -22,8 +22,6 @@ pytestmark = pytest.mark.slow
 STORE = "ls /etc/ssl/certs /usr/local/share/ca-certificates; sort /etc/ssl/certs/ca-certificates.crt | sha256sum"
 KEYSTORE = "keytool -list -cacerts -storepass changeit | grep -c mesosctl-proxy || :"
 CONTROL = "Package: socat\nVersion: 9\nArchitecture: all\nMaintainer: t <t@example.org>\nDescription: a stand-in\n"
-INDEX = "-----BEGIN PGP SIGNED MESSAGE-----\n"
-"""Enough of an InRelease for `check`. The file is deleted before apt itself reads the repository."""
 GIT = ["git", "-c", "user.name=t", "-c", "user.email=t@example.org", "-C"]
 
 
@@ -39,7 +37,6 @@ def make_files(folder: Path) -> None:
     digest = subprocess.check_output(["sha256sum", "socat.deb"], cwd=folder, text=True).split()[0]
     size = (folder / "socat.deb").stat().st_size
     (folder / "Packages").write_text(f"{CONTROL}Filename: socat.deb\nSize: {size}\nSHA256: {digest}\n")
-    (folder / "InRelease").write_text(INDEX)
 
 
 @pytest.fixture(scope="module")
@@ -82,7 +79,6 @@ def test_a_host_behind_an_intercepting_proxy(host: Cluster, site: proxies.Site) 
     declare(host, ca="ca.pem")
     assert problems(host, ExitCode.OK) == {}
 
-    (site.folder / "InRelease").unlink()
     declare(host, password="env:WRONG")
     assert "[proxy-login]" in host.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
     declare(host, password="env:RIGHT")
@@ -102,7 +98,6 @@ def test_a_host_behind_an_intercepting_proxy(host: Cluster, site: proxies.Site) 
     assert "content" in host.mesosctl("app", "logs", "/fetch").stdout
     assert host.broken("-k", "proxy and not git_protocol") == set()
 
-    (site.folder / "InRelease").write_text(INDEX)
     declare(host, password="env:WRONG")
     assert set(problems(host, ExitCode.FAILED)) == {"proxy", "package-source"}
     refused = host.mesosctl("proxy", "set", "--yes", expect=ExitCode.REFUSED)

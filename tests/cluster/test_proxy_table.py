@@ -184,7 +184,6 @@ def test_a_proxy_that_cannot_work_fails_everywhere(company: Company, kind: str, 
     company.declare(kind)
     checked = company.run("check", ExitCode.FAILED)
     assert words in checked
-    assert ("this is an HTML page instead of the package index" in checked) is (kind == "block page")
     for command in ("bootstrap --yes", "proxy set --yes"):
         said = company.run(command, ExitCode.REFUSED)
         assert words in said

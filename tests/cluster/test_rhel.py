@@ -82,9 +82,11 @@ def before(host: Cluster) -> str:
 
 @pytest.fixture(scope="module")
 def cluster(host: Cluster, site: Site, before: str) -> Cluster:
-    """The same, bootstrapped and started."""
+    """The same, bootstrapped despite a dead repository, and started."""
     serve(host.lab, site)
+    write(host, "/etc/yum.repos.d/dead.repo", "[dead]\nname=d\nbaseurl=file:///srv/dead\nskip_if_unavailable=0\n")
     host.mesosctl("bootstrap", "--yes")
+    host.sh("h1", "rm /etc/yum.repos.d/dead.repo")
     host.mesosctl("start-cluster")
     return host
 
@@ -120,10 +122,11 @@ def test_dnf_itself_tries_the_repositories(host: Cluster, site: Site) -> None:
     regional = f"[regional]\nname=r\nbaseurl=http://$region:{site.web_port}/rocky/\n"
     missing = f"[missing]\nname=m\nbaseurl=http://$zone:{site.web_port}/missing/\n"
     write(host, "/etc/yum.repos.d/cloud.repo", regional + missing)
-    findings = host.report("check", expect=ExitCode.FAILED)["findings"]
+    findings = host.report("check")["findings"]
     host.sh("h1", "rm /etc/yum.repos.d/cloud.repo /etc/dnf/vars/region /etc/dnf/vars/zone")
-    [error] = [finding["message"] for finding in findings if finding["severity"] == "error"]
-    assert "repository missing: Status code: 404" in error
+    [finding] = [finding for finding in findings if finding["check"] == "package-source"]
+    assert finding["severity"] == "warning"
+    assert "repository missing: Status code: 404" in finding["message"]
 
 
 @pytest.mark.slow

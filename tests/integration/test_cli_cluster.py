@@ -11,10 +11,8 @@ import re
 import signal
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -162,49 +160,17 @@ class TestCheck:
     def test_packages_are_fetched_through_the_declared_proxy(
         self, mesosctl: Mesosctl, hosts: Lab, tmp_path: Path
     ) -> None:
-        gateway = hosts.hosts[0].address.rpartition(".")[0] + ".1"
-        with Proxy() as proxy:
-            here = behind(mesosctl, tmp_path, f"http://{gateway}:{proxy.port}")
+        with lab_proxy.running(hosts.hosts[0].address, tmp_path / "proxy") as proxy:
+            inventory = tmp_path / "inventory.yaml"
+            inventory.write_text(
+                f"{mesosctl.inventory.read_text()}proxy: {{http: '{proxy.url}', https: '{proxy.url}'}}\n"
+            )
+            here = Mesosctl(inventory)
             assert "through the declared proxy" in self.findings(here)["h1", "package-source"][0][1]
-            assert len(proxy.seen) >= 3
-            assert all(target.startswith("http://") and login.startswith("Basic ") for target, login in proxy.seen)
+            assert sum("InRelease" in request for request in proxy.requests()) >= 3
         error = self.findings(here, status=1)["h1", "package-source"][0]
         assert error[0] == "error"
-        assert str(proxy.port) in error[1]
-
-
-class Proxy:
-    """A proxy that knows every file, and remembers who asked for what with which credentials."""
-
-    def __init__(self) -> None:
-        seen: list[tuple[str, str]] = []
-
-        class Handler(BaseHTTPRequestHandler):
-            def do_GET(self) -> None:
-                login = self.headers.get("Proxy-Authorization", "")
-                if login:
-                    seen.append((self.path, login))
-                self.send_response(200 if login else 407)
-                if not login:
-                    self.send_header("Proxy-Authenticate", 'Basic realm="test"')
-                index = b"-----BEGIN PGP SIGNED MESSAGE-----\n"
-                self.send_header("Content-Length", str(len(index)))
-                self.end_headers()
-                self.wfile.write(index)
-
-            def log_message(self, *args: object) -> None: ...
-
-        self.seen = seen
-        self._server = ThreadingHTTPServer(("0.0.0.0", 0), Handler)
-        self.port = self._server.server_address[1]
-
-    def __enter__(self) -> Proxy:
-        threading.Thread(target=self._server.serve_forever, daemon=True).start()
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        self._server.shutdown()
-        self._server.server_close()
+        assert proxy.address.split("/")[2] in error[1]
 
 
 def wait_until_green(mesosctl: Mesosctl) -> None:

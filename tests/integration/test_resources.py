@@ -21,10 +21,22 @@ from mesosctl.engine.failure_causes import classify_failure
 from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.package_sources import SourceFacts
+from mesosctl.inspection import package_sources
 from mesosctl.lab import Lab
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Status
 from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, parse_answer
-from mesosctl.resources.program import APPLY, PLAN, RESTARTS, Lock, Mode, assemble_program, compile_program
+from mesosctl.resources.program import (
+    APPLY,
+    PACKAGE_BY_CONFFILE,
+    PLAN,
+    RESTARTS,
+    Lock,
+    Mode,
+    assemble_program,
+    compile_program,
+)
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import (
     Account,
@@ -682,6 +694,97 @@ def test_an_installation_removes_only_what_it_may(box: Box, source: None) -> Non
     assert box.sh(f"{STATUS} theirs") == "installed"
     assert box.statuses([accepted], APPLY) == ["changed"]
     assert box.sh(f"{STATUS} ours") == "installed"
+
+
+DISC_AND_DEAD_SOURCES = """
+cd /srv/t/packages && mkdir ../gone
+sed 's/^Version: 1/Version: 2/' Packages >../gone/Packages
+echo 'deb [trusted=yes] copy:/srv/t/gone ./' >/etc/apt/sources.list.d/more.list
+apt-get update && rm -r ../gone
+echo 'deb [trusted=yes] cdrom:[Debian DVD 1]/ ./' >>/etc/apt/sources.list.d/more.list
+sed '/^$/q; s/^Version: 1/Version: 3/' Packages >/var/lib/apt/lists/Debian%20DVD%201_._Packages
+apt-cache policy ours | grep 'Candidate: 3'
+"""
+
+
+@ONE_SHELL
+@pytest.mark.parametrize("name", ["ours", "other"], ids=["newest on the disc", "newest on the dead source"])
+def test_packages_come_from_the_sources_that_work(box: Box, source: None, name: str) -> None:
+    box.sh(DISC_AND_DEAD_SOURCES)
+    reader = box.run([Packages(names=(name,), manager="apt")], APPLY)
+
+    assert reader.failed is None
+    assert box.sh(f"dpkg-query -W {name}").split() == [name, "1"]
+    assert sorted(note.split()[3] for note in reader.notes) == ["cdrom:", "copy:/srv/t/gone"]
+    assert "mesosctl" not in box.sh("ls /var/lib/apt")
+
+
+@ONE_SHELL
+def test_apt_decides_which_sources_work(box: Box, source: None) -> None:
+    def ask() -> SourceFacts:
+        host = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
+        cluster = Cluster(name="c", hosts=(host,), path=Path("inventory.yaml"), state_dir=Path("state"))
+        variables = package_sources.build_variables(cluster, host, make_typical_facts("debian"))
+        script = render_script("inspection/package_sources.sh", variables | {"names": "sed ours unknown"})
+        answer = PrintedValues("x")
+        for line in box.sh(assemble_program([TELL, script], nonce="x", write=False)).splitlines():
+            answer.add_line(line)
+        return package_sources.parse_answer(answer)
+
+    box.sh(DISC_AND_DEAD_SOURCES)
+    more = "/etc/apt/sources.list.d/more.list"
+    box.sh(f"echo 'deb http://joe:secret@127.0.0.1:1/vendor stable main' >>{more}")
+    list_files = "find /var/lib/apt /var/cache/apt /var/log/apt /var/tmp -type f -printf '%p %T@\\n'"
+    before = box.sh(list_files)
+
+    sources = ask()
+    assert [(result.place, result.address, bool(result.error)) for result in sources.own] == [
+        ("/etc/apt/sources.list:1", "file:/srv/t/packages", False),
+        (f"{more}:1", "copy:/srv/t/gone", True),
+        (f"{more}:2", "cdrom://Debian DVD 1", True),
+        (f"{more}:3", "http://127.0.0.1:1/vendor", True),
+    ]
+    assert (sources.unavailable_packages, sources.error) == (("unknown",), "")
+    assert box.sh(list_files) == before
+
+    box.sh(f"echo nonsense >{more}")
+    assert f"line 1 in source list {more}" in ask().error
+
+
+CONFFILE = "/etc/ours.conf"
+
+
+@ONE_SHELL
+@pytest.mark.parametrize(
+    "resource", [Block(path=CONFFILE, name="a", content="mine"), File(path=CONFFILE, content="mine")]
+)
+@pytest.mark.parametrize("history", ["new", "created by 0.7", "stuck"])
+def test_a_package_can_be_installed_after_its_conffile(
+    box: Box, monkeypatch: pytest.MonkeyPatch, resource: Resource, history: str
+) -> None:
+    control = "Package: ours\nVersion: 1\nArchitecture: all\nMaintainer: x <x@e.org>\nDescription: x"
+    box.sh(
+        f"cd /srv/t && mkdir -p ours/DEBIAN ours/etc && echo '{control}' >ours/DEBIAN/control && "
+        f"echo {CONFFILE} >ours/DEBIAN/conffiles && echo packaged >ours{CONFFILE} && dpkg-deb -b ours"
+    )
+    install = "dpkg -i /srv/t/ours.deb </dev/null"
+    if history != "new":
+        box.statuses([resource], APPLY)
+    if history == "stuck":
+        assert "conffile prompt" in box.sh(f"! {install} 2>&1")
+
+    monkeypatch.setitem(PACKAGE_BY_CONFFILE, CONFFILE, "ours")
+    planned = box.run([resource], PLAN).results[0]
+    assert (planned.status, bool(planned.diff)) == (Status.PENDING, history == "new")
+    assert box.statuses([resource], APPLY) == ["changed"]
+    if history != "stuck":
+        box.sh(install)
+    assert box.sh(f"{STATUS} ours") == "installed"
+    assert box.statuses([resource], PLAN) == ["ok"]
+
+    assert box.statuses([resource], REVERT) == ["changed"]
+    assert box.sh(f"grep -H . {CONFFILE}*; dpkg-divert --list {CONFFILE}") == f"{CONFFILE}:packaged\n"
+    box.sh("dpkg --purge ours")
 
 
 def early(name: str, *notify: str) -> Packages:

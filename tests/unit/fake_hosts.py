@@ -112,7 +112,7 @@ class FakeHosts(dict):
     def _gather(self, cluster, host, execute, *, lock=None, deep=False, **_):
         self._reach(host.name).take_lock(host.name, lock)
         self.gathered.append(host.name)
-        return mark_not_gathered(self[host.name].facts, *([Extra.PACKAGES] if deep else Extra))
+        return mark_not_gathered(self[host.name].facts, *([Extra.PACKAGES, Extra.SOURCES] if deep else Extra))
 
     def _adding(self, name):
         def add(cluster, host, facts, execute):

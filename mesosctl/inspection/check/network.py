@@ -14,12 +14,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
-from mesosctl.facts.proxy import TrialResult
-from mesosctl.inspection.check import HostView, clock, start_scripts
+from mesosctl.inspection.check import HostView, clock, package_sources, start_scripts
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
-from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.network.addresses import is_address_missing
@@ -40,7 +38,7 @@ def check_network(view: HostView) -> Iterator[Problem]:
 def check_prerequisites(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host's time service and package sources."""
     yield from _check_time_sync(view)
-    yield from _check_package_sources(view)
+    yield from package_sources.check_package_sources(view)
 
 
 def _check_time_sync(view: HostView) -> Iterator[Problem]:
@@ -276,59 +274,6 @@ def listens_for_others(facts: Facts, port: int) -> bool:
     """Whether a program on a host listens on this port at an address other than loopback."""
     addresses = (listener.address.partition("%")[0] for listener in facts.listeners if listener.port == port)
     return any(not is_loopback(address) for address in addresses)
-
-
-def _check_package_sources(view: HostView) -> Iterator[Problem]:
-    """Check that the host can download from its package sources, and that the sources have the needed packages.
-
-    A host that is installed from offline bundles passes even without a working source.
-    """
-    # This maps the URL of each source to the reason why its download failed, or to "" if the download worked.
-    sources = view.facts.sources
-    proxied = view.cluster.proxy.configured and view.cluster.proxy.tools.packages
-    way = "through the declared proxy" if proxied else "with the host's own settings"
-    failed = {address: reason for address, reason in sources.items() if reason}
-
-    trials = (trial for facts in view.facts_by_host.values() for trial in facts.proxy.trials)
-    if proxied and not sources and any(trial.result is TrialResult.REFUSED for trial in trials):
-        message = "not tested, because the proxy has refused the login, and more attempts could lock the account"
-        yield view.warning("package-source", message, "correct the proxy's credentials, and run mesosctl check again")
-        return
-
-    if view.facts.offline and (failed or not sources):
-        yield view.ok("package-source", "no source can be reached; the host is installed with bundles")
-        return
-
-    missing_package_errors = list(_find_missing_packages(view))
-    yield from missing_package_errors
-    for address, reason in failed.items():
-        yield view.error(
-            "package-source",
-            f"{address} cannot be downloaded {way}: {reason}",
-            "check the proxy of the inventory and its no_proxy, or the host's package sources; without internet, use a "
-            "bundle: mesosctl bundle create",
-        )
-
-    if not sources:
-        yield view.warning(
-            "package-source", "the host has no package sources", "add the distribution's package sources, or a mirror"
-        )
-    elif not failed and not missing_package_errors:
-        servers = sorted({address.split("/")[2] for address in sources})  # the HOST of SCHEME://HOST/PATH
-        yield view.ok("package-source", f"{', '.join(servers)} reached {way}")
-
-
-def _find_missing_packages(view: HostView) -> Iterator[Problem]:
-    """Yield an error for each needed package that none of the host's repositories has."""
-    for package in view.facts.unoffered_packages:
-        if not package.startswith("kernel"):
-            fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release"
-            yield view.error("package-source", f"no enabled repository has the package {package}", fix)
-            continue
-        # Here `package` is only a pattern for the kernel's modules, so look up the real names for the message.
-        for modules in docker.list_needed_kernel_packages(view.cluster, view.facts):
-            what = f"no enabled repository has the package {modules}, which Docker needs for the running kernel"
-            yield view.error("package-source", what, "update the kernel (dnf update), and reboot")
 
 
 def _format_first_few(items: list[str]) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from mesosctl.facts import Facts
 from mesosctl.facts.extras import Extra
@@ -16,6 +17,7 @@ from mesosctl.inspection.check import CHECKS, SAFETY, get_check_id, proxy
 from mesosctl.inspection.check.all_checks import run_all_checks
 from mesosctl.inspection.check.edition_advice import fold_into_edition_advice
 from mesosctl.inspection.deep_survey import gather_deeply
+from mesosctl.inspection.package_sources import add_source_facts
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
@@ -62,7 +64,8 @@ def check_hosts(context: ClusterReader, *, with_proxy: bool = True) -> Preflight
         is_login_refused = any(map(proxy_trial.find_refused_login, trials.values()))
         may_download = not (is_login_refused and run.cluster.proxy.tools.packages)
 
-        gather_deeply(run, package_sources=may_download)
+        gather_deeply(run)
+        run.gather_extra(Extra.SOURCES, partial(add_source_facts, may_download=may_download))
         if with_proxy:
             proxy.gather_proxy_facts(run, trials)
         # Some checks compare the selected hosts with the hosts of ZooKeeper and the masters. So gather the facts of

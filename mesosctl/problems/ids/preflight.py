@@ -280,12 +280,10 @@ IDS = (
         meaning="The host can download packages, through the inventory's proxy if there is one.",
         consequence="`mesosctl bootstrap` installs Java, Docker and other software from the host's package "
         "repositories.",
-        method="Downloads the first file of each server that the package manager uses, with the package manager's own "
-        "downloader (`apt-helper`, or `curl` with dnf and yum) and the proxy settings that `bootstrap` will write. "
-        "apt's index must be signed text, so a block page fails the check. If the hosts are installed from [a "
-        "bundle](../offline.md), it checks that the bundle has all packages instead. With `ingress.acme`, it asks dnf "
-        "on the ingress hosts whether a repository has `dehydrated`. If the proxy test finds that the proxy refuses "
-        "the login, nothing is downloaded, and the check only warns.",
+        method="Lets apt or dnf read every source into a temporary folder, with the proxy settings that `bootstrap` "
+        "will write. A broken source, or a `cdrom:` line without its disc, is a warning if the other sources have the "
+        "packages that the host lacks. With [a bundle](../offline.md), it checks that the bundle has all packages "
+        "instead. If the proxy refuses the login, nothing is downloaded, and the check only warns.",
         advice="Correct the host's repositories, or the proxy settings; `mesosctl proxy test` tests the proxy. For "
         "hosts without internet access, run `mesosctl bundle create`.",
     ),

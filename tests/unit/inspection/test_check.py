@@ -16,7 +16,7 @@ import pytest
 
 from mesosctl import engine
 from mesosctl.engine import deep_facts
-from mesosctl.engine.deep_facts import build_program, list_data_folders
+from mesosctl.engine.deep_facts import list_data_folders
 from mesosctl.engine.gather import FactsReader
 from mesosctl.facts import Facts, ListeningPort, Mount, make_typical_facts
 from mesosctl.facts.docker import DockerFacts
@@ -24,6 +24,7 @@ from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.network import Interface, IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
+from mesosctl.facts.package_sources import SourceFacts, SourceResult
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.ssh import SshFacts
@@ -75,7 +76,7 @@ GOOD = replace(
     time_synchronised=True,
     time_service="chronyd active",
     names=NAMES,
-    sources={"http://mirror.example/debian/dists/bookworm/InRelease": ""},
+    sources=SourceFacts(own=(SourceResult(address="http://mirror.example/debian"),)),
     listeners=(ListeningPort(22, "0.0.0.0", "sshd", 10),),
 )
 
@@ -114,7 +115,7 @@ def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
 
 def test_package_sources_are_reported_as_untested_on_every_host_after_a_refused_login() -> None:
     proxied = replace(cluster(), proxy=Proxy(http=ProxyUrl(scheme="http", host="proxy", port=3128)))
-    facts = {host.name: replace(GOOD, sources={}) for host in HOSTS}
+    facts = {host.name: replace(GOOD, sources=SourceFacts()) for host in HOSTS}
     facts["m1"] = replace(facts["m1"], **tried(TrialResult.REFUSED))
 
     results = [result for result in run_all_checks(proxied, facts, {}) if result.id == "package-source"]
@@ -123,7 +124,7 @@ def test_package_sources_are_reported_as_untested_on_every_host_after_a_refused_
 
 def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
     whole = {host.name: GOOD for host in HOSTS}
-    fewer = {name: mark_not_gathered(GOOD, Extra.PREREQUISITES) for name in whole}
+    fewer = {name: mark_not_gathered(GOOD, Extra.PREREQUISITES, Extra.SOURCES) for name in whole}
     of_doctor = doctor.CHECK_TITLES.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
     assert set(run_fault_checks(cluster(), fewer, {})) == {
         finding for finding in run_all_checks(cluster(), whole, {}) if finding.id in of_doctor
@@ -137,40 +138,6 @@ def test_the_control_machines_clock_is_compared_with_the_hosts(hosts_ahead: floa
     wrong = [(result.severity, result.text.partition(" the hosts")[0]) for result in results if not result.hosts]
     assert wrong == ([(Severity.WARNING, f"this machine's clock is {said}")] if said else [])
     assert {result.severity for result in results if result.hosts} == {Severity.OK}
-
-
-class TestKernelModules:
-    RELEASE = "6.12.0-55.9.1.el10_0"
-    PATTERN = f"kernel*-modules-extra-{RELEASE}"
-
-    def finding(self, **changes: Any) -> Problem:
-        rocky = {"os_id": "rocky", "family": "redhat", "kernel": f"{self.RELEASE}.x86_64", "architecture": "x86_64"}
-        (result,) = look("a1", **rocky, unoffered_packages=(self.PATTERN,), **changes)["package-source"]
-        return result
-
-    def test_a_kernel_whose_modules_are_gone_must_be_updated(self) -> None:
-        result = self.finding()
-        assert result.severity is Severity.ERROR
-        assert f"kernel-modules-extra-{self.RELEASE}, which Docker needs" in result.text
-        assert result.fix == "update the kernel (dnf update), and reboot"
-
-    def test_they_are_not_needed_for_an_existing_engine(self) -> None:
-        assert self.finding(docker_engine=DockerFacts(path="/usr/bin/dockerd")).severity is Severity.OK
-
-    @pytest.mark.parametrize(
-        ("kernel", "installed", "is_looked_for"),
-        [
-            (f"{RELEASE}.x86_64", "", True),
-            (f"{RELEASE}.x86_64+rt", "kernel-rt-modules-extra-6.12.0-1.el10_0.x86_64", True),
-            (f"{RELEASE}.x86_64", f"kernel-modules-extra-{RELEASE}.x86_64", False),
-            ("5.14.0-611.5.1.el9_7.x86_64", "", False),
-        ],
-    )
-    def test_the_host_looks_for_them(self, kernel: str, installed: str, is_looked_for: bool) -> None:
-        functions = (Path(engine.__path__[0]) / "prerequisites.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
-        host = f'uname() {{ echo x86_64; }}; rpm() {{ echo {installed}; }}; look_for() {{ echo "$1"; }}'
-        printed = subprocess.check_output(["sh", "-c", f"{functions}\n{host}\nlook_for_kernel_modules {kernel}"])
-        assert printed.decode().split() == ([self.PATTERN] if is_looked_for else [])
 
 
 class TestAuthentication:
@@ -366,11 +333,11 @@ TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
     ("proxy", "m1", tried(TrialResult.WRONG_SCHEME), Severity.ERROR, "the answer"),
     ("proxy", "m1", tried(TrialResult.UNREACHABLE), Severity.WARNING, "the answer"),
     ("proxy-override", "m1", {"proxy": ProxyFacts(overrides=(OVERRIDE,))}, Severity.WARNING, "apt.conf wins"),
-    ("package-source", "m1", {"sources": {}}, Severity.WARNING, "no package sources"),
+    ("package-source", "m1", {"sources": SourceFacts()}, Severity.WARNING, "no package sources"),
     (
         "package-source",
         "m1",
-        {"sources": {"http://m/x": "Connection refused"}},
+        {"sources": SourceFacts(own=(SourceResult(address="http://m/x", error="Connection refused"),))},
         Severity.ERROR,
         "Connection refused",
     ),
@@ -555,15 +522,12 @@ class TestProbes:
             "knock 10.0.0.1 2181 open",
             "name m1 10.0.0.1 fe80::1 ",
             "name m2 ",
-            "source http://m/x",
-            "source http://n/y Could not connect",
             "time_service chronyd active",
             "container docker",
             "held R C 5 6 ann@box",
         )
         assert facts.port_probes == {("10.0.0.1", 2181): "open"}
         assert facts.names == {"m1": ("10.0.0.1", "fe80::1"), "m2": ()}
-        assert facts.sources == {"http://m/x": "", "http://n/y": "Could not connect"}
         assert facts.time_service == "chronyd active"
         assert facts.container
         assert facts.lock == "R C 5 6 ann@box"
@@ -583,26 +547,6 @@ class TestProbes:
     def test_a_machine_is_no_container(self) -> None:
         assert not self.read("container none").container
         assert not self.read().container
-
-    def test_package_sources_are_tried_with_the_declared_proxy(self) -> None:
-        proxy = Proxy(http=ProxyUrl("http", "proxy", 8080), username="joe", password=Secret("env:P", "p w"))
-        text = build_program(cluster(proxy=proxy), HOSTS[0])
-        assert 'Acquire::http::Proxy "http://joe:p%20w@proxy:8080/";' in text
-        assert "Acquire::http::Proxy" not in build_program(cluster(), HOSTS[0])
-
-    def test_dockers_repository_is_tried_where_the_engine_will_come_from_it(self) -> None:
-        def repositories(source: str, host: Host) -> tuple[bool, bool]:
-            """Whether it is tried on every host, and whether on those without apt."""
-            head = build_program(cluster(docker=DockerSettings(source=source)), host)
-            address = "https://download.docker.com/"
-            return f"repositories={address}\n" in head, f"without_apt={address}\n" in head
-
-        agent = next(host for host in HOSTS if host.has(Role.AGENT))
-        server = next(host for host in HOSTS if not host.has(Role.AGENT))
-        assert repositories("docker", agent) == (True, False)
-        assert repositories("auto", agent) == (False, True)
-        assert repositories("os", agent) == (False, False)
-        assert repositories("docker", server) == (False, False)
 
     def room(self, folder: Path, *folders: Path) -> Facts:
         """The facts about the room in some folders, with the programs in `folder` before the system's."""
@@ -638,47 +582,12 @@ class TestProbes:
         assert list_data_folders(made, HOSTS[0]) == server
         assert list_data_folders(made, HOSTS[2]) == ["/var/lib/mesosctl", "/m/agent", "/m/log"]
 
-    @pytest.mark.parametrize(
-        ("content", "reason"),
-        [
-            ("-----BEGIN PGP SIGNED MESSAGE-----\n", ""),
-            ("<HTML>\n", "this is an HTML page"),
-            ("", "this is not a signed"),
-        ],
-    )
-    def test_the_package_index_must_be_signed_text(self, tmp_path: Path, content: str, reason: str) -> None:
-        (tmp_path / "index").write_text(content)
-        functions = (Path(engine.__path__[0]) / "prerequisites.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
-        printed = subprocess.check_output(
-            ["sh", "-c", f"{functions}\ndescribe_wrong_index {tmp_path}/index"], text=True
-        )
-        assert printed.startswith(reason) if reason else not printed
-
-    def test_package_sources_of_dnf(self, tmp_path: Path) -> None:
-        """With the authority that the servers of RHEL itself are known to."""
-        (tmp_path / "a.repo").write_text(
-            "[base]\nname=Base\nbaseurl=https://one.example/9/$basearch/os/\n[more]\nenabled = 0\n"
-            "baseurl=https://two.example/\n[again]\nbaseurl=https://one.example/9/more\nenabled=1\n"
-        )
-        (tmp_path / "redhat.repo").write_text(
-            "[rhel]\nmetalink = \nbaseurl = https://cdn.example/content/dist/rhel9\n"
-            "sslcacert = /etc/rhsm/ca/redhat-uep.pem\nenabled = 1\n"
-        )
-        text = (Path(engine.__path__[0]) / "prerequisites.sh").read_text()
-        functions = text[: text.index('\nif [ "$docker" = 1 ]')]
-        functions = functions.replace("/etc/yum.repos.d", str(tmp_path)).replace("/usr/lib/apt", str(tmp_path))
-        done = subprocess.run(["sh", "-c", f"{functions}\nsources"], capture_output=True, text=True, check=True)
-        assert done.stdout.splitlines() == [
-            "https://one.example/|base",
-            "https://cdn.example/|rhel",
-        ]
-
 
 def test_the_program_reads_every_variable_of_its_head() -> None:
     made = cluster()
     text = deep_facts.build_program(made, made.host("m2"))
     names = set(re.findall(r"^([a-z_]+)=", text, re.MULTILINE))
-    assert {"names", "knocks", "repositories"} <= names
+    assert {"names", "knocks", "data_folders"} <= names
     assert not [name for name in names if not re.search(rf"\$\{{?{name}\b", text)]
 
 

@@ -3,12 +3,13 @@
 import json
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.engine import deep_facts, run
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.inspection import package_sources
 from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.report import HostFailure
@@ -262,20 +263,14 @@ def test_a_pac_file_is_refused_with_what_to_give_instead(cli, proxy):
 
 @pytest.mark.parametrize(("answer", "downloads"), [("407 Basic", False), ("503", True)])
 def test_check_downloads_nothing_after_a_refused_login(cli, hosts, proxy, monkeypatch, answer, downloads):
-    programs, gather = [], run.gather
-
-    def record_program(cluster, host, execute, *, deep, package_sources, **options):
-        if deep:
-            programs.append(deep_facts.build_program(cluster, host, package_sources=package_sources))
-        return gather(cluster, host, execute, deep=deep, **options)
-
-    monkeypatch.setattr(run, "gather", record_program)
+    query = Mock(wraps=package_sources.run_query)
+    monkeypatch.setattr(package_sources, "run_query", query)
     monkeypatch.setattr(proxy_overrides, "gather", lambda _: {})
     proxy.answer = answer
     cli("check")
 
     assert len(proxy.asked_by) == (len(names()) if downloads else 1)
-    assert {"skip_sources=1" not in program for program in programs} == {downloads}
+    assert query.call_count == (len(names()) if downloads else 0)
 
 
 def test_the_advice_for_a_plain_port_keeps_the_login(cli, proxy):
