@@ -7,6 +7,7 @@ removed, and the SSH keys were replaced.
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 from importlib.resources import files
 from pathlib import Path
@@ -22,7 +23,6 @@ from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
 from tests import recorded
 
-H1, H2, H3 = "172.30.0.11", "172.30.0.12", "172.30.0.13"
 RECORDINGS = [
     (release, name) for name in ("members.json.gz", "described-members.json.gz") for release in recorded.releases(name)
 ]
@@ -32,6 +32,12 @@ RECORDINGS = [
 def site(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     """A folder with the inventory, the control machine's `state`, and the notes of each host."""
     return recorded.unpack(*request.param, tmp_path)
+
+
+def address_of(site: Path, host: str) -> str:
+    """The address of a host in the recorded lab, whose network differs between the recordings."""
+    network = re.search(r"172\.30\.\d+", (site / "inventory.yaml").read_text())[0]
+    return f"{network}.1{host.removeprefix('h')}"
 
 
 def answer_of(notes: Path) -> PrintedValues:
@@ -57,9 +63,10 @@ def test_the_record_keeps_every_key_when_it_is_merged_and_written_again(site: Pa
 
 def test_the_record_has_the_members_and_all_that_was_revoked(site: Path) -> None:
     copy = record_on_server(site)
-    assert copy.roles == {H1: ("marathon", "master", "zookeeper"), H3: ("agent",)}
+    h1, h2, h3 = (address_of(site, host) for host in ("h1", "h2", "h3"))
+    assert copy.roles == {h1: ("marathon", "master", "zookeeper"), h3: ("agent",)}
     assert all(member.host_keys for member in copy.members)
-    assert [(change.address, change.author.user) for change in copy.changes] == [(H2, "root@control.example")]
+    assert [(change.address, change.author.user) for change in copy.changes] == [(h2, "root@control.example")]
     assert [entry.holder for entry in copy.issued] == ["agent@h3", "h1"]
     assert [len(entry.certificates) for entry in copy.revoked] == [1]
     assert len(copy.revoked_keys) == 2
@@ -95,11 +102,11 @@ def test_a_master_has_the_passwords_of_the_control_machine(site: Path) -> None:
     assert not recorded.lost(json.loads(stored), json.loads(vault.format_for_masters(secrets)))
 
 
-@pytest.mark.parametrize(("host", "address"), [("h1", H1), ("h3", H3)])
-def test_each_host_knows_its_cluster(site: Path, host: str, address: str) -> None:
+@pytest.mark.parametrize("host", ["h1", "h3"])
+def test_each_host_knows_its_cluster(site: Path, host: str) -> None:
     mark, copy = identity.read(answer_of(site / host)).record, record_on_server(site)
     assert mark
     assert (mark.id, mark.name) == (copy.id, "record")
-    assert (mark.servers, mark.addresses) == ((H1,), (address,))
+    assert (mark.servers, mark.addresses) == ((address_of(site, "h1"),), (address_of(site, host),))
     if host == "h1":
         assert mark.zookeeper == copy.learned.zookeeper
