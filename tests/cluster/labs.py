@@ -17,8 +17,8 @@ from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
 
 # The commit from which the tests upgrade a cluster, and its version.
-LAST_RELEASE = "3bb6fc76"
-LAST_VERSION = "0.6.0"
+LAST_RELEASE = "ae6eb365"
+LAST_VERSION = "0.7.0"
 
 
 @contextmanager

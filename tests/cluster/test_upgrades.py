@@ -17,7 +17,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import LAST_RELEASE, initialize, released
+from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
 from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 from tests.site_table import GATE
@@ -112,7 +112,7 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
 def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload):
     with workload.unharmed():
         screen = cluster.mesosctl("bootstrap", "--yes").stdout
-        assert f"Mesos: 0.6.0 → {__version__}\nCanary: h1." in screen
+        assert f"Mesos: {LAST_VERSION} → {__version__}\nCanary: h1." in screen
         cluster.mesosctl("rollback", "--dry-run", expect=ExitCode.CHANGES_PENDING)
         cluster.mesosctl("upgrade", "--finalize", "--yes")
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
