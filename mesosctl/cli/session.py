@@ -35,7 +35,7 @@ Either way the runner releases the locks and completes the audit log. Running th
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -44,6 +44,7 @@ from typing import TYPE_CHECKING
 from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import display, summary
+from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.screen import Fields, echo, print_cluster_name
 from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
@@ -55,7 +56,7 @@ from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.record import Record
-from mesosctl.model.report import Report, ReportListener
+from mesosctl.model.report import HostFailure, Report, ReportListener
 from mesosctl.operations import runner
 from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import ClusterReader
@@ -337,6 +338,11 @@ class Session(Events):
 
     def warn(self, text: str) -> None:
         echo(text, wrap=True, err=True)
+
+    def show_failures(self, headline: str, failures: Mapping[str, HostFailure]) -> None:
+        self.warn(f"\n{headline}")
+        for line in format_failures(failures, verbose=self.options.verbose):
+            self.warn(f"  {line}")
 
     def confirm(self, question: str, answer: str) -> None:
         questions.confirm(questions.add_cluster_name(self.cluster.name, question), answer)

@@ -27,7 +27,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import replace
@@ -507,6 +507,19 @@ class ApplyingRun(Run):
         """How many times a service was changed or has failed, on all hosts together."""
         self._pending_restarts: dict[str, frozenset[str]] = {}
         """In a dry run, the services of each host that the stages so far would restart."""
+        self._excluded: Mapping[str, HostFailure] = {}
+
+    def exclude(self, failures: Mapping[str, HostFailure]) -> None:
+        """Let these hosts fail without contacting them, in this run and in its runs on other hosts."""
+        self._excluded = failures
+        hosts = [host for host in self.hosts if host.name in failures]
+        if hosts:
+            self._listener.stage_started(FACTS_STAGE, [host.name for host in hosts])
+
+        for host in hosts:
+            self.stage_report(host, FACTS_STAGE)
+            self._listener.host_started(host.name, FACTS_STAGE)
+            self.fail(host, FACTS_STAGE, failures[host.name])
 
     def apply(self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, *, unlock: bool) -> None:
         """Apply the resources of a stage to one host, and add their results to the report.
@@ -522,6 +535,9 @@ class ApplyingRun(Run):
         If `unlock` and the run's `release_locks` are both true, the program releases the host's lock when it ends.
         Raises TransportError if the host fails.
         """
+        if failure := self._excluded.get(host.name):
+            raise TransportError(failure.cause, failure.message, host=host.name, fix=failure.fix)
+
         unlock = unlock and self._release_locks
         results = self.stage_report(host, stage).results
 
@@ -629,4 +645,5 @@ class ApplyingRun(Run):
             self.cluster, self.transport, action=self.report.action, lock=self._lock, hosts=hosts, options=self.options
         )
         other.follow(self)
+        other.exclude(self._excluded)
         return other

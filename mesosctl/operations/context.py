@@ -276,6 +276,7 @@ class ClusterReader:
         release_locks: bool = False,
     ) -> Iterator[AnyRun]:
         """Open a run on the selected hosts, with the survey's facts and connections if those are still current."""
+        has_usual_login = transport is None
         shared_transport = None if transport else self.survey.transport_for(self.cluster)
 
         with self._show_progress(steps, quiet=quiet) as listener:
@@ -288,6 +289,8 @@ class ClusterReader:
                 with run:
                     yield run
             finally:
+                if has_usual_login:
+                    self.survey.note_disconnected_hosts(run.report)
                 self.survey.expire_after(run, could_write=could_write)
 
     def _create_run(
@@ -344,6 +347,8 @@ class ClusterWriter(ClusterReader):
     """
     change_log: ChangeLog = field(default_factory=ChangeLog)
     stage_counter: StageCounter = field(default_factory=StageCounter)
+    unreached_hosts: Mapping[str, HostFailure] = field(default_factory=dict)
+    """The hosts that the plan or its checks have missed. They fail in every run that writes, even if they are back."""
     watch_apps: AppWatch | None = None
     """A function that waits for the apps to recover after a restart has ended their tasks.
 
@@ -355,7 +360,8 @@ class ClusterWriter(ClusterReader):
         cls, reader: ClusterReader, *, lock: ClusterLock, change_log: ChangeLog, watch_apps: AppWatch | None
     ) -> Self:
         inherited = {field.name: getattr(reader, field.name) for field in fields(ClusterReader)}
-        return cls(**inherited, lock=lock, change_log=change_log, watch_apps=watch_apps)
+        unreached = reader.survey.list_unreached_hosts()
+        return cls(**inherited, lock=lock, change_log=change_log, watch_apps=watch_apps, unreached_hosts=unreached)
 
     def lock_hosts(self, hosts: Sequence[Host], unlocked_hosts: Sequence[Host] = ()) -> None:
         """Lock and survey more hosts. The `unlocked_hosts` are only surveyed.
@@ -419,6 +425,7 @@ class ClusterWriter(ClusterReader):
         ) as run:
             self.change_log.reports.append(run.report)
             run.watch_apps = self.watch_apps
+            run.exclude(self.unreached_hosts)
             yield run
 
 

@@ -6,11 +6,11 @@ and consists of stages.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 
 from mesosctl.errors import RefusedError
-from mesosctl.model.report import Report, ReportListener, SilentListener
+from mesosctl.model.report import HostFailure, Report, ReportListener, SilentListener
 from mesosctl.tasks import Stage
 
 
@@ -37,6 +37,9 @@ class Events:
 
     def warn(self, text: str) -> None:
         """Report something that has gone wrong, or may go wrong."""
+
+    def show_failures(self, headline: str, failures: Mapping[str, HostFailure]) -> None:
+        """Report why these hosts have failed."""
 
     def confirm(self, question: str, answer: str) -> None:
         """Ask the operator for confirmation, and raise MesosctlError if it is not given.

@@ -49,6 +49,7 @@ from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
+from mesosctl.support.text import plural
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
@@ -358,10 +359,18 @@ def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: Chan
 def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
     """Ask the operator to confirm the plan, if necessary, and return whether the operator was asked.
 
-    Raises MesosctlError if the operator declines.
+    Raises MesosctlError if the operator declines, or if none of the hosts to change has answered.
     """
     if yes or not plan.question:
         return False
+
+    _show_failed_hosts(plan, context)
+    planned_hosts = {host.name for change in plan.changes for host in change.context.limit.hosts}
+    if planned_hosts and planned_hosts <= context.survey.list_unreached_hosts().keys():
+        raise MesosctlError(
+            "none of the hosts to change could be reached; nothing was changed",
+            fix="correct the cause above, and run the command again",
+        )
 
     context.events.confirm(plan.question, plan.answer)
 
@@ -459,6 +468,18 @@ def _announce_members(operation: Operation[P, R], plan: Plan, context: ClusterRe
     """Print which hosts the plan drops from the cluster, and which addresses were found for the hosts."""
     if plan.configures:
         membership.announce_changes(context, operation.list_lost_hosts())
+
+
+def _show_failed_hosts(plan: Plan, context: ClusterReader) -> None:
+    """Print the hosts that could not be reached, and those on which the dry run has failed for another reason."""
+    unreached = context.survey.list_unreached_hosts()
+    if unreached:
+        headline = f"{plural(len(unreached), 'host')} could not be reached, and will not be changed:"
+        context.events.show_failures(headline, unreached)
+
+    dry_run_failures = plan.report.failures if plan.report else {}
+    if failed := {name: failure for name, failure in dry_run_failures.items() if name not in unreached}:
+        context.events.show_failures(f"The plan is incomplete for {plural(len(failed), 'host')}:", failed)
 
 
 def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:

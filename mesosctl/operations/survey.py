@@ -13,9 +13,11 @@ from dataclasses import dataclass, field
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
-from mesosctl.model.report import HostFailure
+from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations.gate import SafetyCheckResult
 from mesosctl.transport import Transport
+
+_NO_ANSWER_CAUSES = ("unreachable", "refused", "timeout", "connection-lost")
 
 
 @dataclass(slots=True)
@@ -38,6 +40,8 @@ class Survey:
     """Why each of the other hosts has not answered."""
     may_disable_overrides: set[str] = field(default_factory=set)
     """The hosts whose older proxy settings this operation disables, because the new proxy has passed its test there."""
+    _disconnected: dict[str, HostFailure] = field(default_factory=dict, init=False)
+    """The hosts that have answered the survey, but not a later run."""
     verdict: SafetyCheckResult | None = field(default=None, init=False)
     """The latest result of the safety checks, which is cleared when the survey expires."""
     _run: Run | None = field(default=None, init=False)
@@ -55,6 +59,16 @@ class Survey:
 
         self.facts.update(run.facts)
         self.unreachable.update(run.report.failures)
+
+    def note_disconnected_hosts(self, report: Report) -> None:
+        """Remember the surveyed hosts that did not answer in the run of this report."""
+        for name, failure in report.failures.items():
+            if name in self.facts and failure.cause in _NO_ANSWER_CAUSES:
+                self._disconnected.setdefault(name, failure)
+
+    def list_unreached_hosts(self) -> dict[str, HostFailure]:
+        """Return the hosts that have missed the survey or any run since, each with the reason."""
+        return self.unreachable | self._disconnected
 
     def has_asked(self, host: str) -> bool:
         return host in self.facts or host in self.unreachable

@@ -63,14 +63,9 @@ def show_text(report: Report, *, verbose: bool = False, state: str = "") -> None
     echo("\n".join(format_summary(report, size.columns, height, verbose=verbose, state=state)), wrap=True)
 
 
-def show_failures_and_notes(report: Report) -> None:
-    """Print the failed hosts and the notes of a dry run.
-
-    The caller has just printed the pending changes, and that list includes neither failures nor notes.
-    """
-    width = shutil.get_terminal_size((100, 40)).columns
-    failures = ["", _format_headline(report), *_format_failures_briefly(report, width)] if report.failures else []
-    for line in [*failures, *_format_notes(report, width)]:
+def show_notes(report: Report) -> None:
+    """Print the notes of a dry run, which the list of its changes leaves out."""
+    for line in _format_notes(report, shutil.get_terminal_size((100, 40)).columns):
         echo(line, wrap=True)
 
 

@@ -138,11 +138,9 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
             super().show_plan(plan, dry_run=dry_run)
         _show_versions(self.cluster, plan)
 
-        # Before asking for confirmation, also show the hosts that failed during planning. `plan.report` is the report
-        # of the dry run that produced the plan.
         will_ask = plan.pending and not (dry_run or self.yes)
         if will_ask and plan.report:
-            summary.show_failures_and_notes(plan.report)
+            summary.show_notes(plan.report)
 
         # The plan warns that an unsecured cluster lets others run commands as root. The warning is printed
         # last, so that it appears directly above the request for confirmation.

@@ -92,6 +92,9 @@ class SetProxy(StepsOperation):
 
     def _edit_inventory(self, context: ClusterReader) -> bytes | None:
         """Return the text of the inventory with the new URL, or None if the inventory stays as it is."""
+        if not proxy_gate.list_reached_hosts(context):
+            return None  # no host can test the URL
+
         path = context.cluster.path
         text = edit.with_proxy(path, self._url) if self._url else None
         return text if text and text != edit.read(path) else None
