@@ -68,6 +68,14 @@ def test_check_lists_the_blocked_ports_of_an_unmanaged_firewall(cluster: Cluster
     assert messages["h2", "node-ports"] == "no connection to h1:5050, h1:8080"
 
 
+def test_check_warns_of_a_plain_rule_in_front_of_ufw(cluster: Cluster) -> None:
+    rule = "INPUT -p tcp --dport 31000:32000 -j REJECT"
+    cluster.sh("h2", f"iptables -I {rule}")
+    message = findings(cluster)["h2", "firewall"]
+    cluster.sh("h2", f"iptables -D {rule}")
+    assert message == "the chain INPUT of iptables blocks TCP ports that this host needs: 31000-32000 (the tasks)"
+
+
 def test_an_app_becomes_healthy(cluster: Cluster, before: dict[str, str], tmp_path: Path) -> None:
     assert findings(cluster)["h2", "firewall"].startswith("ufw: bootstrap will open")
     cluster.mesosctl("bootstrap", "--yes")
