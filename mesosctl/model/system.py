@@ -47,8 +47,8 @@ class Limits:
     nofile: int = setting(
         65536,
         form.COUNT,
-        "The most files that a service may have open. On Docker 29 and later, it also applies to the bundled "
-        "runtime's containers.",
+        "The most files that a service may have open. The bundled runtime's containers get at least as many, if the "
+        "host permits that.",
     )
     nproc: int = setting(32768, form.COUNT, "The most processes that a service may have.")
 

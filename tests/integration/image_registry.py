@@ -6,13 +6,13 @@ import gzip
 import hashlib
 import io
 import json
-import platform
 import tarfile
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+from mesosctl.runtime.docker.wrong_processor import HOST_ARCHITECTURE
 from tests.integration.docker_engine import root_file_system
 
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
@@ -22,15 +22,16 @@ class Registry(ThreadingHTTPServer):
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.files: dict[str, bytes] = {"/v2/": b"{}"}
+        self.requests = 0
         self._root = root_file_system(("sh", "sleep"))
         self._layer = gzip.compress(self._root, 1)
 
-    def push(self, tag: str, megabytes: int = 0) -> str:
+    def push(self, tag: str, megabytes: int = 0, architecture: str = HOST_ARCHITECTURE) -> str:
         """Publish a new image under a tag, and return its name. With `megabytes` it has a layer of its own."""
         own = [_layer_with(tag.encode() + bytes(megabytes * 2**20))] if megabytes else []
         layers = [self._layer, *(gzip.compress(layer, 1) for layer in own)]
         config = {
-            "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
+            "architecture": architecture,
             "os": "linux",
             "config": {"Labels": {"build": f"{self.server_port}-{len(self.files)}"}},
             "rootfs": {"type": "layers", "diff_ids": [_digest(layer) for layer in (self._root, *own)]},
@@ -54,6 +55,7 @@ class _Handler(BaseHTTPRequestHandler):
     server: Registry
 
     def do_HEAD(self) -> bytes:
+        self.server.requests += 1
         content = self.server.files.get(self.path, b"")
         self.send_response(200 if content else 404)
         self.send_header("Content-Type", MANIFEST if "/manifests/" in self.path else "application/octet-stream")
@@ -71,7 +73,8 @@ class _Handler(BaseHTTPRequestHandler):
 
 def _layer_with(content: bytes) -> bytes:
     archive, entry = io.BytesIO(), tarfile.TarInfo("release")
-    entry.size = len(content)
+    # The file also serves as a program that no processor can execute.
+    entry.size, entry.mode = len(content), 0o755
     with tarfile.open(fileobj=archive, mode="w") as tar:
         tar.addfile(entry, io.BytesIO(content))
     return archive.getvalue()

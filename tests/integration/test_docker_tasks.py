@@ -17,6 +17,7 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.container_rights import make_never_root_parameters
+from mesosctl.runtime.docker.wrong_processor import HOST_ARCHITECTURE
 from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, KillPolicy, NetworkInfo
 from mesosctl.runtime.protocol.resources import Image, Resource, Value, Volume
@@ -26,6 +27,7 @@ from tests.integration.agent import AgentProcess
 from tests.integration.containers import Docker, container, containers_of, ended, remove_containers_of
 from tests.integration.docker_engine import IMAGE, make_image
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
+from tests.integration.image_registry import registry
 from tests.integration.restarting_agent import CHECKPOINTED, Site, site
 from tests.integration.task_secrets import KEY, PASSWORD, SECRET_VARIABLE, SECRET_VOLUME, assert_hides_secrets, shown_by
 from tests.logs import assert_no_traceback
@@ -261,6 +263,32 @@ def test_containers_that_cannot_run_say_why(master: FakeMaster, agent: AgentProc
     status = ended(master)
     assert (status.state, status.reason) == ("TASK_FAILED", reason.REASON_COMMAND_EXECUTOR_FAILED)
     assert "/no/such/program" in (status.message or "")
+
+
+def test_an_image_for_another_processor_is_pulled_again_only_if_it_cannot_run(
+    master: FakeMaster, agent: AgentProcess
+) -> None:
+    def run(name: str, command: str | CommandInfo) -> str:
+        master.run(name, command, container=container(Docker(image)))
+        message = ended(master).message or ""
+        eventually(lambda: not containers_of(agent))
+        return message
+
+    with registry() as server:
+        image = server.push("v1", megabytes=1, architecture="s390x")
+        try:
+            assert run("runs", "exit 1") == "Container exited with status 1"
+            requests = server.requests
+
+            message = run("cannot-run", CommandInfo(shell=False, value="/release"))
+            assert f"the image is for s390x, but the host's processor is {HOST_ARCHITECTURE}" in message
+            assert server.requests == requests
+
+            server.push("v1")
+            assert run("corrected", "test ! -e /release") == "Container exited with status 0"
+        finally:
+            ids = subprocess.check_output(["docker", "images", "-q", image.removesuffix(":v1")], text=True).split()
+            subprocess.run(["docker", "rmi", "-f", *ids], check=False, capture_output=True)
 
 
 CUSTOM_EXECUTOR = textwrap.dedent(

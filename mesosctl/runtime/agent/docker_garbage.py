@@ -164,9 +164,8 @@ def _find_engine_directories(info: EngineInfo) -> tuple[Path, Path]:
     The two directories differ if the host's containerd stores the images, as in new installations of Docker 29.
     """
     root = Path(info.docker_root_dir or _DEFAULT_ROOT)
-    uses_containerd = any("io.containerd.snapshotter" in value for row in info.driver_status for value in row)
     runs_own_containerd = os.path.isdir(root / "containerd" / "daemon")
-    if not uses_containerd or runs_own_containerd:
+    if not info.has_containerd_store or runs_own_containerd:
         return root, root
 
     try:

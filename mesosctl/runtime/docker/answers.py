@@ -45,6 +45,8 @@ class ImageSummary(msgspec.Struct, frozen=True, rename="pascal"):
     repo_tags: tuple[str, ...] = ()
     repo_digests: tuple[str, ...] = ()
     size: int = 0
+    architecture: str = ""
+    """Such as `arm64`. It is missing from lists of images."""
 
     @property
     def tags(self) -> set[str]:
@@ -62,6 +64,11 @@ class EngineInfo(msgspec.Struct, frozen=True, rename="pascal"):
     @property
     def has_cgroup_v2(self) -> bool:
         return self.cgroup_version == "2"
+
+    @property
+    def has_containerd_store(self) -> bool:
+        """Whether containerd stores the images, as in new installations of Docker 29."""
+        return any("io.containerd.snapshotter" in value for row in self.driver_status for value in row)
 
 
 def decode(answer: Any, kind: type[T]) -> T:

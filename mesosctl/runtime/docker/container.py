@@ -25,6 +25,7 @@ from mesosctl.runtime.docker.create import ContainerSettings
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.first_process import FirstProcess
 from mesosctl.runtime.docker.shell_stop import freeze_shell, parse_signal, stop_programs
+from mesosctl.runtime.docker.wrong_processor import describe_wrong_processor, find_unrunnable_image
 from mesosctl.runtime.process.task_process import SHELL, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
@@ -266,6 +267,9 @@ class DockerContainer:
         # Without live-restore, an engine that shuts down stops its containers and then exits.
         except EngineAway:
             return ExitReport(code << 8, f"Container exited with status {code} when Docker's engine stopped")
+
+        if image := await find_unrunnable_image(self._engine, details):
+            return ExitReport(code << 8, f"Container exited with status {code}: {describe_wrong_processor(image)}")
         return _describe_exit(details)
 
     async def _inspect(self) -> Json:

@@ -101,6 +101,8 @@ class ContainerSettings(msgspec.Struct, frozen=True):
     The task's parameter `cgroup-parent` takes precedence.
     """
     has_cgroup_v2: bool = False
+    open_files: tuple[int, int] | None = None
+    """The soft and hard limit of open files, or None for the engine's. The task's own limit takes precedence."""
 
     @property
     def cpus_for_weight(self) -> float:
@@ -210,6 +212,11 @@ def build_create_request(
     apply_parameters(body, docker.parameters)
     if settings.resolver:
         _apply_dns(body["HostConfig"], settings.resolver)
+
+    ulimits = body["HostConfig"].get("Ulimits", [])
+    if settings.open_files and not any(limit["Name"] == "nofile" for limit in ulimits):
+        soft, hard = settings.open_files
+        body["HostConfig"]["Ulimits"] = [*ulimits, {"Name": "nofile", "Soft": soft, "Hard": hard}]
 
     # If the container uses the log driver that has no size limit, add the agent's limits.
     log_config = body["HostConfig"].get("LogConfig", {})

@@ -21,7 +21,6 @@ from urllib.parse import quote
 import aiohttp
 import msgspec
 
-from mesosctl.runtime.docker import open_files
 from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo, ImageSummary, decode, decode_each
 
 Json = dict[str, Any]
@@ -64,11 +63,6 @@ class Engine:
         self._session = aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(total=None))
         self._version: tuple[int, int] | None = None
         """The negotiated API version. None before the first call."""
-        self._lowers_file_limit = False
-        """Whether this engine is recent enough to give containers a low default limit of open files.
-
-        If so, `create` overrides that default with an explicit limit (see `open_files.py`).
-        """
 
     async def close(self) -> None:
         await self._session.close()
@@ -79,7 +73,6 @@ class Engine:
             match = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
         engine_version = (int(match[1]), int(match[2])) if match else None
         self._version = min(NEWEST_API_VERSION, engine_version) if engine_version else NEWEST_API_VERSION
-        self._lowers_file_limit = engine_version is not None and engine_version >= open_files.LOWERED_SINCE
 
     async def info(self) -> EngineInfo:
         """Return what `docker info` shows, such as the drivers for logs and for control groups."""
@@ -87,9 +80,6 @@ class Engine:
             return decode(await self._call("GET", "/info"), EngineInfo)
 
     # Images
-
-    async def has_image(self, image: str) -> bool:
-        return await self.inspect_image(image) is not None
 
     async def inspect_image(self, image: str) -> ImageSummary | None:
         """Return an image, by name or id, or None if it does not exist."""
@@ -141,8 +131,6 @@ class Engine:
             await self.ping()
         if "MacAddress" in body and self._version and self._version >= _MAC_PER_NETWORK_SINCE:
             body = _move_mac_to_network(body)
-        if self._lowers_file_limit:
-            body = open_files.with_own_limit(body)
         await self._call("POST", "/containers/create", {"name": name}, body)
 
     async def read_archive(self, name: str, path: str, max_bytes: int) -> bytes:
@@ -227,6 +215,12 @@ class Engine:
                 return
             async for frame in read_frames(answer.content):
                 yield frame
+
+    async def read_last_output(self, name: str) -> bytes:
+        """Return the last few lines of a container's log. The headers of the stream's frames are left in."""
+        query = {"stdout": "1", "stderr": "1", "tail": "5"}
+        async with self._request("GET", f"/containers/{name}/logs", query, None) as answer:
+            return await answer.read()
 
     async def run(
         self, name: str, arguments: list[str], environment: list[str], running: asyncio.Event | None = None

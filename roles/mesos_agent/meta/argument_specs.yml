@@ -181,8 +181,8 @@ argument_specs:
             options:
               nofile:
                 type: int
-                description: 'The most files that a service may have open. On Docker 29 and later, it also
-                  applies to the bundled runtime''s containers. Range: 1-1000000000.'
+                description: 'The most files that a service may have open. The bundled runtime''s containers
+                  get at least as many, if the host permits that. Range: 1-1000000000.'
                 default: 65536
           docker:
             type: dict

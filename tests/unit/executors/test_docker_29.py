@@ -1,10 +1,9 @@
-"""What differs with Docker 29, against a fake engine and a fake client."""
+"""What differs with Docker 29, against a fake client."""
 
 from __future__ import annotations
 
 import gzip
 import os
-import resource
 import subprocess
 from importlib.resources import files
 from pathlib import Path
@@ -13,35 +12,6 @@ import pytest
 
 from mesosctl.distribution.offline import images
 from mesosctl.errors import MesosctlError
-from mesosctl.runtime.docker import open_files
-from tests.unit.executors.fake_engine import FakeEngine, Json, with_engine
-
-OWN = {"Name": "nofile", "Soft": 10, "Hard": 20}
-CORE = {"Name": "core", "Soft": 0, "Hard": 0}
-AGENTS = {"Name": "nofile", "Soft": 65536, "Hard": 524288}
-
-
-@pytest.mark.parametrize(
-    ("api", "agent", "settings", "asked", "expected"),
-    [
-        ("1.51", 65536, "", [], []),
-        ("1.52", 65536, "", [], [AGENTS]),
-        ("1.56", 65536, '{"bip": "172.18.0.1/16"}', [CORE], [CORE, AGENTS]),
-        ("1.52", 1000000, "", [], [{"Name": "nofile", "Soft": 1000000, "Hard": 1000000}]),
-        ("1.52", 1024, "", [], []),
-        ("1.52", 65536, "", [OWN], [OWN]),
-        ("1.52", 65536, '{"default-ulimits": {"nofile": {}}}', [], []),
-    ],
-)
-def test_containers_get_the_agents_limit_of_open_files(
-    api: str, agent: int, settings: str, asked: list[Json], expected: list[Json], tmp_path: Path, monkeypatch
-) -> None:
-    (tmp_path / "daemon.json").write_text(settings)
-    monkeypatch.setattr(open_files, "DAEMON_JSON", tmp_path / "daemon.json")
-    monkeypatch.setattr(resource, "getrlimit", lambda which: (agent, agent))
-    fake = FakeEngine(api)
-    with_engine(tmp_path, fake, lambda engine: engine.create("c", {"HostConfig": {"Ulimits": asked}}))
-    assert [body for _, body in fake.asked] == [{"HostConfig": {"Ulimits": expected}}]
 
 
 def fake_client(folder: Path, monkeypatch: pytest.MonkeyPatch, script: str) -> None:

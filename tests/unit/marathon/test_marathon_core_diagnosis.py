@@ -41,6 +41,13 @@ def test_a_crash_loop_has_count_exit_status_and_next_start() -> None:
     assert [failing[key] for key in ("crashes", "exitStatus", "nextStartSeconds", "host")] == [8, 3, 12, "a1"]
 
 
+def test_the_executors_explanation_follows_the_exit_status() -> None:
+    world = crash_loop(1)
+    world.clock.advance(12)
+    crash(world, launch(world), "Container exited with status 1: the image is for arm64")
+    assert "exit status 1 (the image is for arm64)" in told(world)[2]
+
+
 def test_a_crash_loop_is_over_when_a_task_outlives_the_earlier_ones() -> None:
     world = crash_loop(3)
     world.clock.advance(12)

@@ -26,10 +26,12 @@ from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Js
 from mesosctl.runtime.agent.containerizer.docker_user import choose_unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, find_task_login
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
+from mesosctl.runtime.agent.containerizer.open_files import choose_open_files_limit
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.docker_garbage import DockerGarbage
 from mesosctl.runtime.agent.engine_watch import EngineWatch
 from mesosctl.runtime.agent.environment import parse_configured_variables
+from mesosctl.runtime.agent.foreign_images import ForeignImages
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.private_images import PrivateImages
@@ -43,7 +45,7 @@ from mesosctl.runtime.background import keep_running, skip_on_failure, start_one
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, runs_in_docker
 from mesosctl.runtime.container_rights import find_preferred_user
-from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo
+from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo, ImageSummary
 from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import (
     LABEL_AGENT,
@@ -56,6 +58,7 @@ from mesosctl.runtime.docker.create import (
 )
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.image_accounts import ImageAccounts, read_accounts
+from mesosctl.runtime.docker.wrong_processor import find_unrunnable_image
 from mesosctl.runtime.executor.docker import build_task_request
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.names.published import read_container_resolver
@@ -129,6 +132,7 @@ class DockerContainerizer:
         # Limits how many images each app or framework can pull at the same time.
         self._pull_slots = Shares(PULLS)
         self._private_images = PrivateImages(flags.work_dir) if flags.private_images else None
+        self._foreign_images = ForeignImages(flags.work_dir)
 
         self._pending: set[asyncio.Task[None]] = set()
         """Calls to the engine that are running in the background."""
@@ -182,6 +186,8 @@ class DockerContainerizer:
             if container.type is ContainerInfo.Type.MESOS:
                 settings = await self._with_mesos_defaults(settings, docker.image, executor.user)
             settings = await self._prepare_user(settings, container, executor)
+            open_files = await asyncio.to_thread(choose_open_files_limit, self._flags.docker_socket)
+            settings = msgspec.structs.replace(settings, open_files=open_files)
             variables[DOCKER_SETTINGS_VARIABLE] = msgspec.json.encode(settings).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
@@ -342,23 +348,39 @@ class DockerContainerizer:
         """
         # The owner is the task's Marathon app, or else its framework.
         owner = owner_of(executor)
-        if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
+        if not docker.force_pull_image and (cached := await self._find_cached_image(docker.image, owner)):
+            if self._foreign_images.should_pull_again(docker.image, cached, await self._engine_info()):
+                await self._pull_again(docker, executor, cached)
             return
+
         async with self._pull_slots.take_slot(owner):
             # Another task of the same owner may have pulled the image while this task waited for a slot.
-            if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
+            if docker.force_pull_image or not await self._find_cached_image(docker.image, owner):
                 await self._pull(docker, executor)
 
-    async def _is_cached_for(self, image_name: str, owner: str) -> bool:
-        """Check whether the engine has an image, and whether the tasks of `owner` may use it.
+    async def _pull_again(
+        self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord, cached: ImageSummary
+    ) -> None:
+        """Try to replace a cached image that has failed because it is for another processor."""
+        try:
+            async with self._pull_slots.take_slot(owner_of(executor)):
+                await self._pull(docker, executor)
+        except LaunchError as error:
+            # The cached image is still worth a try, because the host may have got an emulator since.
+            log.warning("%s", error)
+        finally:
+            self._foreign_images.failed.discard(cached.id)
+
+    async def _find_cached_image(self, image_name: str, owner: str) -> ImageSummary | None:
+        """Return an image if the engine has it and the tasks of `owner` may use it.
 
         With `--private_images`, an image that a task has pulled with its own credentials is private to the task's
         Marathon group.
         """
-        if self._private_images is None:
-            return await self.engine.has_image(image_name)
         image = await self.engine.inspect_image(image_name)
-        return image is not None and self._private_images.may_use(image.id, owner)
+        if image and self._private_images and not self._private_images.may_use(image.id, owner):
+            return None
+        return image
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
         """Pull an image with the right registry credentials, and record the pull. Raises LaunchError if it fails.
@@ -386,7 +408,10 @@ class DockerContainerizer:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pull_timings.add(self._clock.monotonic() - began)
 
-        if self._private_images and (image := await self.engine.inspect_image(docker.image)):
+        if (image := await self.engine.inspect_image(docker.image)) is None:
+            return
+        self._foreign_images.record_pull(docker.image, image)
+        if self._private_images:
             if has_own_credentials:
                 self._private_images.record_private_pull(
                     image.id, owner_of(executor), was_cached=image.id in cached_ids
@@ -464,7 +489,9 @@ class DockerContainerizer:
             # update.
             if self.watch.is_down:
                 raise EngineAway("Docker is down")
-            await self._kill_container(name)
+            details = await self._kill_container(name)
+            if details and (image := await find_unrunnable_image(self.engine, details)):
+                self._foreign_images.failed.add(image.id)
         except EngineAway as error:
             log.warning("The container %s will be stopped when the engine responds: %s", name, error)
             if not self._leftovers:  # otherwise a retry is already waiting
@@ -500,8 +527,8 @@ class DockerContainerizer:
         self._retries.add(task)
         task.add_done_callback(self._retries.discard)
 
-    async def _kill_container(self, name: str) -> None:
-        """Kill a container, and wait at most a few seconds until it has stopped.
+    async def _kill_container(self, name: str) -> Json | None:
+        """Kill a container, wait at most a few seconds, and return its `docker inspect` if it has stopped.
 
         A container that was created but never started is removed instead. That happens if the executor process was
         killed after creating the container and before starting it.
@@ -510,12 +537,13 @@ class DockerContainerizer:
             inspection = await self.engine.inspect(name)
             status = (inspection.get("State") or {}).get("Status") if inspection else "dead"
             if status in ("exited", "dead"):
-                return
+                return inspection
             if status == "created":
                 await self.engine.remove(name)
             else:
                 await self.engine.kill(name, "SIGKILL")
             await asyncio.sleep(_CLEAN_UP_SECONDS)
+        return None
 
     def find_exceeded_limit(self, container_id: str) -> Ending | None:
         # The executor process reports an exceeded limit itself.

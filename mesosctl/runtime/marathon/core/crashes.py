@@ -37,6 +37,8 @@ _EXIT_STATUS = re.compile(r"exited with status (\d+)")
 
 Apache's executors and mesosctl's executors both use this wording.
 """
+_EXIT_EXPLANATION = re.compile(r"Container exited with status \d+: (.+)")
+"""Finds what the Docker executor has added about the cause of an exit."""
 _Reason = TaskStatus.Reason
 _NOT_LAUNCHED = frozenset({_Reason.REASON_CONTAINER_LAUNCH_FAILED, _Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT})
 
@@ -175,7 +177,8 @@ def describe_crash_cause(series: CrashSeries) -> str:
     if series.exceeded_mem is not None:
         return f"out of memory (mem: {series.exceeded_mem:.10g})"
     if series.exit_status is not None:
-        return f"exit status {series.exit_status}"
+        explanation = _EXIT_EXPLANATION.fullmatch(series.message)
+        return f"exit status {series.exit_status}" + (f" ({explanation[1]})" if explanation else "")
     return series.message
 
 

@@ -1,0 +1,61 @@
+"""Decides when a cached image for another processor is pulled again, because its tag may have been corrected.
+
+That happens only after the image has failed to run, and only if it came from a registry. An image that was loaded from
+a file or built on the host causes no request.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.atomic_files import write_durably
+from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
+from mesosctl.runtime.docker.engine import split_image
+from mesosctl.runtime.docker.wrong_processor import is_foreign
+
+log = logging.getLogger(__name__)
+
+RECORD_FILE = f"{META}/images.foreign"
+
+
+class ForeignImages:
+    """Remembers which images for other processors the agent has pulled, and which have failed to run."""
+
+    def __init__(self, work_dir: str) -> None:
+        self.failed: set[str] = set()
+        """The ids of the images that have failed since the last attempt to pull them."""
+        self._path = Path(work_dir, RECORD_FILE)
+        self._pulled: dict[str, str] = {}
+        """The id of each image, by the name under which it was pulled."""
+        with suppress(OSError, msgspec.MsgspecError):
+            self._pulled = msgspec.json.decode(self._path.read_bytes(), type=dict[str, str])
+
+    def record_pull(self, name: str, image: ImageSummary) -> None:
+        """Record which image a pull of `name` has fetched."""
+        previous_id = self._pulled.pop(name, None)
+        if is_foreign(image):
+            self._pulled[name] = image.id
+
+        if self._pulled.get(name) != previous_id:
+            try:
+                write_durably(self._path, msgspec.json.encode(self._pulled))
+            except OSError as error:
+                log.warning("Cannot write %s: %s", self._path, error)
+
+    def should_pull_again(self, name: str, image: ImageSummary, engine: EngineInfo) -> bool:
+        """Return whether to ask the registry for `name`, although the engine has `image` under that name."""
+        is_pinned_by_digest = "@" in name
+        if image.id not in self.failed or is_pinned_by_digest:
+            return False
+        if self._pulled.get(name) == image.id:
+            return True
+
+        # It may have been pulled by hand. A digest shows that, except in containerd's store, where all have one.
+        repositories = {digest.partition("@")[0] for digest in image.repo_digests}
+        repository = split_image(name)[0].removeprefix("docker.io/").removeprefix("library/")
+        return not engine.has_containerd_store and repository in repositories

@@ -1,0 +1,42 @@
+"""Which images for another processor are pulled again. tests/integration/test_docker_tasks.py uses a real engine."""
+
+from pathlib import Path
+
+import pytest
+
+from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.foreign_images import ForeignImages
+from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
+
+CLASSIC = EngineInfo()
+CONTAINERD = EngineInfo(driver_status=(("driver-type", "io.containerd.snapshotter.v1"),))
+DIGEST = "web@sha256:1"
+
+
+@pytest.mark.parametrize(
+    ("name", "digests", "engine", "expected"),
+    [
+        pytest.param("docker.io/library/web:1", (DIGEST,), CLASSIC, True, id="pulled by hand"),
+        pytest.param("web:1", (), CLASSIC, False, id="loaded"),
+        pytest.param("web:1", (DIGEST,), CONTAINERD, False, id="loaded into containerd"),
+        pytest.param("local:1", (DIGEST,), CLASSIC, False, id="tagged by hand"),
+        pytest.param(DIGEST, (DIGEST,), CLASSIC, False, id="pinned"),
+    ],
+)
+def test_only_a_tag_from_a_registry_is_pulled_again(
+    name: str, digests: tuple[str, ...], engine: EngineInfo, expected: bool, tmp_path: Path
+) -> None:
+    images = ForeignImages(str(tmp_path))
+    images.failed.add("id")
+    assert images.should_pull_again(name, ImageSummary("id", repo_digests=digests), engine) is expected
+
+
+def test_the_agents_own_pull_is_remembered_after_a_restart(tmp_path: Path) -> None:
+    (tmp_path / META).mkdir()
+    image = ImageSummary("id", architecture="s390x")
+    ForeignImages(str(tmp_path)).record_pull("web:1", image)
+
+    images = ForeignImages(str(tmp_path))
+    assert not images.should_pull_again("web:1", image, CONTAINERD)
+    images.failed.add("id")
+    assert images.should_pull_again("web:1", image, CONTAINERD)
