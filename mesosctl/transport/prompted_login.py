@@ -73,7 +73,8 @@ def log_in(
     get_known_password = prompts.get_accepted_answer if inventory_password else prompts.get_likely_answer
     known_password = get_known_password(question, user_at_host)
     if try_login(known_password):
-        prompts.record_success(question, user_at_host, known_password)
+        if known_password:
+            prompts.record_success(question, user_at_host, known_password)
         return opened[0]
     first_password = known_password or inventory_password
     if first_password and refusals[0].has_sent_password and may_ask:

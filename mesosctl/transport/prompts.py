@@ -148,7 +148,9 @@ class Prompts:
             own.rejected.append(answer)
 
     def _get_host_answers(self, question: Question, host: str) -> _HostAnswers:
-        return self._host_answers.setdefault((question.purpose, host), _HostAnswers())
+        # A host of the cluster has the same password when it serves as a bastion.
+        purpose = Purpose.LOGIN if question.purpose is Purpose.BASTION else question.purpose
+        return self._host_answers.setdefault((purpose, host), _HostAnswers())
 
     def find_answer(
         self,

@@ -147,7 +147,10 @@ def trust_hosts(
         plan = TrustPlan(cluster, ready, follows_stored_keys=bool(decisions))
         confirm(plan)
         plan.apply()
-        decisions += ready
+
+        # A host that is also a bastion appears in two rounds.
+        listed = {decision.server.host for decision in decisions}
+        decisions += [decision for decision in ready if decision.server.host not in listed or not decision.is_trusted]
         if not waiting:
             return TrustPlan(cluster, decisions)
 

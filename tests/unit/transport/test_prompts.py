@@ -90,3 +90,10 @@ def test_a_login_that_cannot_ask_leaves_the_question_to_a_later_one():
     assert site.log_in("odd") is Reply.REJECTED
     site.prompts = asking
     assert (site.log_in("odd"), site.failures) == (Reply.ACCEPTED, ["odd"])
+
+
+def test_a_bastions_password_serves_only_the_same_account_on_the_same_host():
+    site = Site("right")
+    site.prompts.record_success(Question(Purpose.BASTION, "odd"), "odd", "odd")
+    assert site.log_in("odd") is site.log_in("h1") is Reply.ACCEPTED
+    assert site.sent == ["odd", "right"]
