@@ -10,12 +10,18 @@ from contextlib import redirect_stdout
 
 import click
 
+from mesosctl.cli import keyboard
 from mesosctl.cli.screen import echo, screen
 from mesosctl.errors import RefusedError, UsageError
 
 
 def has_terminal() -> bool:
     return sys.stdin.isatty()
+
+
+def is_attended() -> bool:
+    """Return whether the command may ask a question that its caller does not expect, without stalling a script."""
+    return keyboard.is_attended() and not screen.hidden_by
 
 
 def require_operator(fix: str = "add --yes, or --dry-run") -> None:
@@ -43,6 +49,20 @@ def confirm(question: str, answer: str = "", *, preface: str = "", declined: str
             raise RefusedError(declined)
         if answer and click.prompt(question, default="", show_default=False) != answer:
             raise RefusedError(f"that is not {answer}; {declined}")
+
+
+def offer(question: str) -> bool:
+    """Return whether the user wants an optional step. The answer is no if nobody is there."""
+    if not is_attended():
+        return False
+    with redirect_stdout(screen.stream):
+        return click.confirm(question)
+
+
+def ask_text(prompt: str, *, default: str = "") -> str:
+    """Prompt for a line of text. An empty answer gives the default."""
+    with redirect_stdout(screen.stream):
+        return str(click.prompt(prompt, default=default, show_default=bool(default), err=True)).strip()
 
 
 def add_cluster_name(cluster: str, question: str) -> str:

@@ -35,7 +35,7 @@ Either way the runner releases the locks and completes the audit log. Running th
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -45,6 +45,7 @@ from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import display, summary
 from mesosctl.cli.output.failures import format_failures
+from mesosctl.cli.proxy_questions import ProxyQuestions
 from mesosctl.cli.screen import Fields, echo, print_cluster_name
 from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
@@ -53,6 +54,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inspection.renamed_cluster import FolderChange, finish_renaming, follow_renaming
 from mesosctl.inspection.seen_certificates import record_certificate_expiry
 from mesosctl.inventory.load import load_inventory, read
+from mesosctl.inventory.proxy_credentials import ProxyCredentials
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.record import Record
@@ -61,6 +63,8 @@ from mesosctl.operations import runner
 from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.events import Events
+from mesosctl.operations.proxy_gate import LoginRefusal
+from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES, Stage
@@ -82,7 +86,7 @@ class Session(Events):
         options: The options that all commands on hosts have, such as --limit.
         stages: The names of stages (phases of the installation) that --limit accepts, besides hosts and roles.
         bundle: An archive of software to install from, instead of the archive that the inventory names.
-        uses_proxy: Whether the command uses the HTTP proxy. If not, the proxy's password need not be available.
+        uses_proxy: Whether the command uses the HTTP proxy. If so, a missing password is asked for, or is an error.
         copies_secrets: Whether the command copies the inventory's secrets to hosts. If not, secrets that have no
             other purpose need not be available.
     """
@@ -99,21 +103,29 @@ class Session(Events):
     ) -> None:
         self.options = options
         self._requires_secrets = isinstance(inventory, Path)
-        self._uses_proxy = uses_proxy
+        self._requires_proxy_password = uses_proxy and not questions.is_attended()
         self._copies_secrets = copies_secrets
         self._stages = stages
         self._bundle = bundle
 
         self._former_state_dir: Path | None = None
+        self._proxy_questions = ProxyQuestions()
+        self._proxy_credentials: ProxyCredentials | None = None
         self._has_printed_name = False
         self._has_caught_up = False
         self._dry_run_documents: list[Fields] = []
         self._real_run_documents: list[Fields] = []
 
         if isinstance(inventory, Path):
-            inventory = load_and_print_warnings(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
+            inventory = load_and_print_warnings(
+                inventory, uses_proxy=self._requires_proxy_password, copies_secrets=copies_secrets
+            )
         self.context = self._create_context(resolve_cluster(inventory))
         ask_passwords(options)
+
+        proxy = self.cluster.proxy
+        if uses_proxy and self._requires_secrets and proxy.username and proxy.lacks_password:
+            self.set_proxy_user(proxy.username)
         self._change_state_folder(follow_renaming(self.cluster))
 
     @property
@@ -150,13 +162,35 @@ class Session(Events):
                 questions.require_operator(f"add {view.yes_option}, or --dry-run")
             self._identify_cluster(dry_run=dry_run)
 
-            # The runner calls `show` with the checked plan, just before it asks the operator.
-            context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
-            done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=presenter.show_plan)
+            def attempt() -> runner.Performed[P, R]:
+                context = replace(self.context, diff=view.diff or dry_run, accepted=Accepted(accepted))
+                # The runner calls `show` with the checked plan, just before it asks the operator.
+                return runner.perform(operation, context, dry_run=dry_run, yes=yes, show=presenter.show_plan)
+
+            done = attempt() if yes else self._repeat_with_proxy_credentials(attempt)
             if self._former_state_dir and not dry_run:
                 self._change_state_folder(finish_renaming(self.cluster))
             presenter.show_result(done.plan, done.outcome)
         return presenter.conclude()
+
+    def set_proxy_user(self, username: str) -> None:
+        """Log in to the proxy as this user. Ask for the password if it is missing, or raise UsageError."""
+        self._proxy_credentials = self._proxy_questions.complete_credentials(self.cluster.proxy, username)
+        self.reload()
+
+    def _repeat_with_proxy_credentials(self, attempt: Callable[[], runner.Performed[P, R]]) -> runner.Performed[P, R]:
+        """Make the attempt. While the proxy refuses the login, ask for other credentials and try again."""
+        while True:
+            try:
+                return attempt()
+            except SafetyRefusal as error:
+                refusal = next((problem for problem in error.refusals if isinstance(problem, LoginRefusal)), None)
+                if not refusal:
+                    raise
+                self._proxy_credentials = self._proxy_questions.ask_after_refusal(self.cluster.proxy, str(refusal))
+                if not self._proxy_credentials:
+                    raise
+                self.reload()
 
     def _identify_cluster(self, *, dry_run: bool) -> None:
         """Make sure that this machine knows the cluster's name and its SSH host keys. Print the name unless
@@ -189,7 +223,7 @@ class Session(Events):
         cluster = load_inventory(
             self.cluster.path,
             require_secrets=self._requires_secrets,
-            uses_proxy=self._uses_proxy,
+            uses_proxy=self._requires_proxy_password,
             copies_secrets=self._copies_secrets,
             state_dir=self._former_state_dir,
         )
@@ -239,11 +273,14 @@ class Session(Events):
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
+        if self._proxy_credentials:
+            cluster = self._proxy_credentials.apply_to(cluster)
         return ClusterReader(
             cluster=cluster,
             limit=parse(options.limit, cluster, self._stages),
             options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
             events=self,
+            proxy_credentials=self._proxy_credentials,
         )
 
     def ask_for_logins(self) -> None:
@@ -343,6 +380,9 @@ class Session(Events):
         self.warn(f"\n{headline}")
         for line in format_failures(failures, verbose=self.options.verbose):
             self.warn(f"  {line}")
+
+    def offer(self, question: str) -> bool:
+        return questions.offer(question)
 
     def confirm(self, question: str, answer: str) -> None:
         questions.confirm(questions.add_cluster_name(self.cluster.name, question), answer)

@@ -104,6 +104,21 @@ class Document:
         gap = " " if start == end else ""
         return self._apply_splices([_Splice(start, end, gap + (written or value))], {path: value})
 
+    def with_block(self, path: KeyPath, values: Mapping[str, str], format_value: Callable[[str], str]) -> Document:
+        """Return the document with a key's scalar value replaced by a mapping, which has a line for each entry."""
+        node, key = self.node(path), self._find_key_node(path)
+        if not isinstance(node, nodes.Scalar):
+            raise UnsafeEdit
+
+        # A comment after the old value stays in the key's line.
+        after_colon = self._text.index(":", self._offset(key.end)) + 1
+        next_line = self._line_start(node.end.line + 1)
+        rest_of_line = self._text[self._offset(node.end) : next_line] + self._line_end_before(next_line)
+
+        indent = " " * (key.mark.column + 1)
+        block = "".join(f"{indent}{name}: {format_value(value)}{self._newline}" for name, value in values.items())
+        return self._apply_splices([_Splice(after_colon, next_line, rest_of_line + block)], {path: dict(values)})
+
     def with_key(self, path: KeyPath, value: Any, written: str, *, line: int = 0) -> Document:
         """Return the document with a new key. `value` is the key's value, and `written` is the YAML text of that value.
 

@@ -32,8 +32,7 @@ from mesosctl.inventory.lists import derive_host_name
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec_lists import LISTS, ROLES_ON_MASTERS, find_list_key, find_list_keys
 from mesosctl.inventory.yaml_text import format_flow
-from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Role
-from mesosctl.model.proxy import PROXY
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.record import Member
 from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
@@ -45,7 +44,6 @@ from mesosctl.support.text import decode_text, detect_utf16
 
 _NAME_KEYS = ("name", "cluster")
 """The two keys under which an inventory may give the cluster's name."""
-_SCHEMES = ("http", "https", "ftp")
 _KEY_FILE_KEYS = ("key", "passphrase", "config")
 """The keys of `ssh` that say which key file and SSH configuration to use."""
 _ACCOUNT_KEYS = ("user", "password", "sudo", "sudo_password")
@@ -67,7 +65,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
         lines = document.line_numbers(("hosts", name))
         where = f"in lines {lines[0]} to {lines[-1]}" + (f" and {where}" if _find_role_lists(document) else "")
 
-    with _refusing_unsafe_edits(path, f"delete the host {name} {where}, then bootstrap"):
+    with refusing_unsafe_edits(path, f"delete the host {name} {where}, then bootstrap"):
         list_paths = (*_find_role_lists(document), *_find_set_lists(document))
         document = document.with_items(dict.fromkeys(list_paths, _make_host_replacer(host, lambda entry: [])))
         for section_path in _find_own_sections(document, host):
@@ -124,7 +122,7 @@ def with_successor(
         return _make_host_replacer(host, lambda entry: [entry, successor(entry)] if keep else [successor(entry)])
 
     by_hand = f"write the host {new} with the settings of {old}{'' if keep else ', and delete that'}, then bootstrap"
-    with _refusing_unsafe_edits(path, by_hand):
+    with refusing_unsafe_edits(path, by_hand):
         role_list_changes = dict.fromkeys(_find_role_lists(document), make_item_change(make_list_entry))
         set_list_changes = dict.fromkeys(_find_set_lists(document), make_item_change(make_set_member))
         document = document.with_items(role_list_changes | set_list_changes)
@@ -147,7 +145,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
     if peer and peer.ssh.user != member.user:
         settings["ssh"] = {**settings.get("ssh", {}), "user": peer.ssh.user}
 
-    with _refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
+    with refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
         # A host that is named after its IP address came from a list, because `hosts` allows no such name.
         if not cluster.origins.has_role_lists and not is_address(member.name):
             # If the recorded settings include an `address`, that value came from the host's section in `host_settings`,
@@ -197,7 +195,7 @@ def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequen
     servers. `members` are the hosts as the cluster has recorded them. The error suggests the recorded ids.
     """
     servers = cluster.with_role(Role.ZOOKEEPER)
-    with _refusing_unsafe_edits(cluster.path, "put the deleted hosts back into it, and run this again"):
+    with refusing_unsafe_edits(cluster.path, "put the deleted hosts back into it, and run this again"):
         document = Document(data)
         if cluster.origins.has_role_lists or all(
             document.value(("hosts", host.name, "zookeeper_id")) for host in servers
@@ -214,13 +212,13 @@ def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequen
 
 def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
     """Return the inventory with an address added to `lost_hosts`."""
-    with _refusing_unsafe_edits(path, f"add {address} to lost_hosts"):
+    with refusing_unsafe_edits(path, f"add {address} to lost_hosts"):
         return Document(data).with_last_item("lost_hosts", address).data
 
 
 def with_automatic_quorum(path: Path, data: bytes) -> bytes:
     """Return the inventory with `mesos.quorum` set to `auto`, so that the quorum follows the number of masters."""
-    with _refusing_unsafe_edits(path, "set `mesos.quorum` to auto"):
+    with refusing_unsafe_edits(path, "set `mesos.quorum` to auto"):
         document = Document(data)
         if document.value(("mesos", "quorum")) in (None, "auto"):
             return data
@@ -230,7 +228,7 @@ def with_automatic_quorum(path: Path, data: bytes) -> bytes:
 def with_secure(path: Path, value: bool | str) -> bytes:
     """Return the inventory with `secure` set to this value. A missing key is added below the cluster's name."""
     text = str(value).lower()
-    with _refusing_unsafe_edits(path, f"write `secure: {text}` below its name"):
+    with refusing_unsafe_edits(path, f"write `secure: {text}` below its name"):
         document = Document(read(path))
         if document.node(("secure",)):
             return document.with_value(("secure",), text).data
@@ -250,7 +248,7 @@ def with_name(path: Path, data: bytes, name: str) -> bytes:
     """Return the inventory with this name for the cluster, unless it already has a name."""
     if read_cluster_name(data):
         return data
-    with _refusing_unsafe_edits(path, f"write `name: {name}` into it"):
+    with refusing_unsafe_edits(path, f"write `name: {name}` into it"):
         document = Document(data)
         for key in _NAME_KEYS:
             if document.node((key,)):
@@ -264,7 +262,7 @@ def with_edition(path: Path, data: bytes, number: int) -> bytes:
 
     The number selects an "edition" of the default settings. A missing key is added below the cluster's name.
     """
-    with _refusing_unsafe_edits(path, f"write `defaults: {number}` into it"):
+    with refusing_unsafe_edits(path, f"write `defaults: {number}` into it"):
         document = Document(data)
         if document.value(("defaults",)):
             return data
@@ -273,33 +271,6 @@ def with_edition(path: Path, data: bytes, number: int) -> bytes:
         lines_below_name = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
         written = f"{number}  # the edition of the defaults that this cluster has"
         return document.with_key(("defaults",), str(number), written, line=next(lines_below_name, 0)).data
-
-
-def with_proxy(path: Path, url: ProxyUrl) -> bytes:
-    """Return the inventory with this URL as the proxy for every scheme. Credentials and other settings are kept."""
-    with _refusing_unsafe_edits(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
-        document = Document(read(path))
-        if not document.node(("proxy",)):
-            return document.with_key(("proxy",), str(url), _format_url(str(url)), line=document.end_line).data
-
-        # Find the schemes that already have a URL. The key of a scheme may have several spellings.
-        spellings = (spelling for key in _SCHEMES for spelling in (key, *PROXY.keys[key].synonyms))
-        scheme_paths: list[KeyPath] = [
-            ("proxy", spelling) for spelling in spellings if document.value(("proxy", spelling))
-        ]
-        # `proxy` is a mapping that has no URL yet.
-        if not scheme_paths and isinstance(document.value(("proxy",)), dict):
-            for scheme in ("https", "http"):
-                document = document.with_key(("proxy", scheme), str(url), _format_url(str(url)))
-            return document.data
-
-        # Replace each URL, but keep its `user:password@`. If no scheme has a URL, the value of `proxy` itself is the
-        # URL.
-        for key in scheme_paths or [("proxy",)]:
-            credentials = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
-            address = str(url).replace("://", f"://{credentials[0] if credentials else ''}", 1)
-            document = document.with_value(key, address, written=_format_url(address))
-        return document.data
 
 
 def write(path: Path, data: bytes) -> None:
@@ -328,7 +299,7 @@ def read(path: Path) -> bytes:
 
 
 @contextmanager
-def _refusing_unsafe_edits(path: Path, fix: str) -> Iterator[None]:
+def refusing_unsafe_edits(path: Path, fix: str) -> Iterator[None]:
     """Turn an UnsafeEdit in the block into a RefusedError, whose `fix` tells the operator what to edit by hand."""
     try:
         yield
@@ -341,11 +312,6 @@ def _parse_cluster(path: Path, data: bytes) -> DeclaredCluster:
     if loaded.cluster is None:
         raise InvalidInventory(path, loaded.problems)
     return loaded.cluster
-
-
-def _format_url(address: str) -> str:
-    """Return a URL as YAML, with quotes only if it needs them."""
-    return address if re.fullmatch(r"[\w.:/@%-]+", address) else format_flow(address)
 
 
 def _copy_ssh_login(document: Document, peer: Host | None, cluster: DeclaredCluster) -> dict[str, Any]:

@@ -146,6 +146,11 @@ class Proxy:
         return bool(self.http or self.https or self.ftp)
 
     @property
+    def lacks_password(self) -> bool:
+        """Whether the inventory refers to a password whose variable or file is missing on this machine."""
+        return self.password is not None and self.password.value is None
+
+    @property
     def authorities(self) -> tuple[str, ...]:
         """The CA certificates in `ca`, one PEM block each."""
         return tuple(f"-----BEGIN{rest}" for rest in (self.ca or "").split("-----BEGIN")[1:])

@@ -28,6 +28,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory import edit, exported
 from mesosctl.inventory.load import read_bytes
+from mesosctl.inventory.proxy_credentials import ProxyCredentials
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host, Keys, learned
 from mesosctl.model.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
@@ -79,6 +80,8 @@ class ClusterReader:
     """Shows progress and warnings, and asks questions."""
     accepted: Accepted = field(default_factory=Accepted)
     """The refusals that do not stop the operation, for example because the operator has passed `--accept`."""
+    proxy_credentials: ProxyCredentials | None = None
+    """The credentials that the operator has given to this command. `cluster` has them in place of the inventory's."""
     works_without_vault: bool = False
     """Whether the operator may agree to go on without the "vault", a secured cluster's current certificates and
     passwords.
@@ -116,12 +119,17 @@ class ClusterReader:
         `text` is an edited version of the inventory, the YAML file that describes the cluster. The new cluster gets the
         keys and secrets that this machine has now.
         """
-        loaded = read_bytes(self._add_cluster_name(text), self.cluster.path, state_dir=self.cluster.state_dir)
+        # A command that needs the proxy's password has made sure of it at its start.
+        loaded = read_bytes(
+            self._add_cluster_name(text), self.cluster.path, uses_proxy=False, state_dir=self.cluster.state_dir
+        )
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
 
         # Carry over what earlier commands have found out about the hosts, such as their addresses.
         cluster = learned.apply_learned(resolve_cluster(loaded.cluster), self.cluster.origins.learned)
+        if self.proxy_credentials:
+            cluster = self.proxy_credentials.apply_to(cluster)
         return self.with_cluster(cluster).with_resolved_cluster()
 
     def with_resolved_cluster(self) -> Self:

@@ -41,6 +41,10 @@ class Events:
     def show_failures(self, headline: str, failures: Mapping[str, HostFailure]) -> None:
         """Report why these hosts have failed."""
 
+    def offer(self, question: str) -> bool:
+        """Return whether the operator wants an optional step."""
+        return False
+
     def confirm(self, question: str, answer: str) -> None:
         """Ask the operator for confirmation, and raise MesosctlError if it is not given.
 

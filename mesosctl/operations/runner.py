@@ -407,8 +407,8 @@ def _store_cluster_locally(context: ClusterWriter) -> None:
     """Store on this machine what later commands need to know about the cluster.
 
     The details that were learned from the hosts are cached. For a new cluster, its name and its edition of the default
-    settings are also written into the inventory. This function is called only after a change, so that a refused
-    operation leaves no trace.
+    settings are also written into the inventory, and so is a typed user name for the proxy. This function is called
+    only after a change, so that a refused operation leaves no trace.
     """
     cluster = context.change_log.edited_cluster or context.cluster
     try:
@@ -417,6 +417,8 @@ def _store_cluster_locally(context: ClusterWriter) -> None:
         edition_note = edition_choice.write_to_inventory(cluster, context.facts)
         for note in filter(None, (name_note, edition_note)):
             context.events.warn(f"note: {note}")
+        if context.proxy_credentials and (proxy_note := context.proxy_credentials.write_to_inventory(cluster)):
+            context.events.warn(f"note: {proxy_note}")
     except MesosctlError as error:
         # This error must not hide the operation's own result.
         context.events.warn(f"warning: {error}")

@@ -44,6 +44,7 @@ from mesosctl.cli.output.achievements import describe_proxy
 from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.output.route_tables import format_route_tables
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
+from mesosctl.cli.questions import is_attended
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
@@ -56,7 +57,7 @@ from mesosctl.model import Cluster
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.proxy_gate import group_by_finding
-from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy
+from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy, parse_proxy_argument
 from mesosctl.support.text import host_list
 
 
@@ -107,6 +108,9 @@ def set_(
     Without URL, the inventory's proxy is used. With URL, that address is also written to the inventory. The proxy's
     credentials and the list of addresses that bypass it are kept.
 
+    URL may include a user name. The password is asked for or read from PROXY_PASSWORD, unless the inventory refers to
+    another variable or a file. It is never written to the inventory.
+
     The hosts first test the proxy. Nothing is changed if the proxy rejects the credentials, or if a host would no
     longer get its package index. The command then shows what will change, and asks for confirmation.
 
@@ -114,10 +118,16 @@ def set_(
     the previous settings, and the command lists their apps.
 
     \b
-    Example:
+    Examples:
       mesosctl proxy set http://proxy.example.com:3128
+      mesosctl proxy set http://alice@proxy.example.com:3128
     """
-    session = Session(inventory, options)
+    address = parse_proxy_argument(url) if url else None
+    username = address.username if address else None
+    session = Session(inventory, options, uses_proxy=not username)
+    if username:
+        session.set_proxy_user(username)
+
     if not (url or session.cluster.proxy.configured or session.cluster.proxy.ca):
         raise UsageError(
             "the inventory declares no proxy",
@@ -126,7 +136,8 @@ def set_(
         )
     if not (yes or dry_run):
         trust_new_hosts(session)
-    return session.perform(SetProxy(url), SetProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
+    operation = SetProxy(address.url if address else None)
+    return session.perform(operation, SetProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 @proxy.command()
@@ -139,12 +150,15 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
     The tools' configuration files are restored to what they were before. Agents and Docker restart in the same way as
     for `proxy set`.
 
+    The command then offers to remove the proxy from the inventory. With --yes, the inventory is left as it is.
+
     \b
     Example:
       mesosctl proxy unset --dry-run
     """
-    session = Session(inventory, options)
-    return session.perform(UnsetProxy(), ProxyView(session, diff=diff), yes=yes, dry_run=dry_run)
+    session = Session(inventory, options, uses_proxy=False)
+    operation = UnsetProxy(offers_edit=is_attended() and not (yes or dry_run))
+    return session.perform(operation, ProxyView(session, diff=diff), yes=yes, dry_run=dry_run)
 
 
 class ProxyView(ReportView[Plan, Outcome]):

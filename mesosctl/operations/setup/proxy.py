@@ -11,11 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from urllib.parse import quote
 
 from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
-from mesosctl.inspection.proxy import proxy_answers, proxy_trial
-from mesosctl.inventory import edit
+from mesosctl.inspection.proxy import proxy_trial
+from mesosctl.inventory import edit, proxy_edit
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report, Status
@@ -23,7 +24,7 @@ from mesosctl.operations import proxy_gate
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.operations.setup import remaining_overrides
-from mesosctl.settings.formats import PROXY_ADDRESS
+from mesosctl.settings.formats import PROXY_ADDRESS, ProxyAddress
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Effect, Stage
 from mesosctl.tasks.proxy import advice as proxy_advice
@@ -51,20 +52,17 @@ class SetProxy(StepsOperation):
     # This class tests the proxy in `check`. The flag turns off the test that mesosctl would otherwise add.
     tries_proxy = True
 
-    def __init__(self, url: str | None = None) -> None:
-        """Prepare the operation. A given `url` replaces the proxy's URL in the inventory.
-
-        Raises UsageError if `url` is not valid.
-        """
+    def __init__(self, url: ProxyUrl | None = None) -> None:
+        """Prepare the operation. A given `url` replaces the proxy's URL in the inventory."""
         super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
-        self._url = _parse_proxy_url(url) if url else None
+        self._url = url
         self._overrides: remaining_overrides.FindingsByHost = {}
 
     def plan(self, context: ClusterReader) -> Plan:
         text = self._edit_inventory(context)
         if text is None:
             return super().plan(context)
-        context.events.say(f"{context.cluster.path.name} will get the proxy {self._url}")
+        self._announce_edit(context)
         plan = super().plan(_select_same_hosts(context, context.with_inventory(text)))
         return replace(plan, changes_this_machine=True)
 
@@ -91,26 +89,38 @@ class SetProxy(StepsOperation):
         return outcome
 
     def _edit_inventory(self, context: ClusterReader) -> bytes | None:
-        """Return the text of the inventory with the new URL, or None if the inventory stays as it is."""
+        """Return the text of the inventory with the new URL and user, or None if it stays as it is."""
         if not proxy_gate.list_reached_hosts(context):
             return None  # no host can test the URL
 
-        path = context.cluster.path
-        text = edit.with_proxy(path, self._url) if self._url else None
-        return text if text and text != edit.read(path) else None
+        before = edit.read(context.cluster.path)
+        text = proxy_edit.with_proxy(context.cluster.path, self._url) if self._url else before
+        if context.proxy_credentials:
+            text = context.proxy_credentials.add_to_text(context.cluster, text)
+        return None if text == before else text
+
+    def _announce_edit(self, context: ClusterReader) -> None:
+        name, credentials = context.cluster.path.name, context.proxy_credentials
+        if self._url:
+            context.events.say(f"{name} will get the proxy {self._url}")
+        if credentials and not credentials.is_declared_in(context.cluster, edit.read(context.cluster.path)):
+            context.events.say(f"{name} will get {credentials.describe()}")
 
 
-def _parse_proxy_url(url: str) -> ProxyUrl:
-    """Parse a URL from the command line. Raises UsageError if it is not a valid proxy URL, or contains a login."""
+def parse_proxy_argument(url: str) -> ProxyAddress:
+    """Parse a URL from the command line. Raises UsageError if it is not a valid proxy URL, or contains a password."""
     try:
         address = PROXY_ADDRESS.parse(url)
     except Wrong as wrong:
         fix = f"give {wrong.expected or PROXY_ADDRESS.expected}"
         raise UsageError(wrong.message or "this is not a proxy's URL", fix=fix) from None
-    if address.username:
-        what = "other users of this machine could read a password on the command line"
-        raise UsageError(what, fix=proxy_answers.ADD_LOGIN_ADVICE)
-    return address.url
+    if address.username and address.password:
+        with_user = str(address.url).replace("://", f"://{quote(address.username, safe='')}@", 1)
+        raise UsageError(
+            "other users of this machine could read a password on the command line",
+            fix=f"leave it out, and you will be asked for it: mesosctl proxy set {with_user}",
+        )
+    return address
 
 
 def _select_same_hosts(context: ClusterReader, edited: Reader) -> Reader:
@@ -119,21 +129,39 @@ def _select_same_hosts(context: ClusterReader, edited: Reader) -> Reader:
 
 
 class UnsetProxy(StepsOperation):
-    """Applies the inventory as if it had no proxy."""
+    """Applies the inventory as if it had no proxy. With `offers_edit`, offers to remove the proxy from the file too."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, offers_edit: bool = False) -> None:
         steps = [_make_unset_step(step) for step in STEPS]
         super().__init__(action="proxy unset", steps=steps, question="Restore the previous proxy settings?")
+        self._offers_edit = offers_edit
+
+    def preview(self, plan: Plan, context: ClusterReader) -> Plan:
+        plan = super().preview(plan, context)
+        if not plan.pending and self._may_edit_inventory(context, plan.report):
+            return replace(plan, pending=True, question="")  # only the offer is left
+        return plan
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         outcome = super().apply(plan, context)
         warn_of_outdated_apps(context)
-        if context.cluster.proxy.configured:
+
+        path = context.cluster.path
+        question = f"Remove the proxy from {path.name} too, so that bootstrap does not set it again?"
+        if self._may_edit_inventory(context, outcome.report) and context.events.offer(question):
+            context.write_inventory(proxy_edit.without_proxy(path))
+        elif context.cluster.proxy.configured:
             context.events.warn(
-                f"warning: {context.cluster.path.name} still declares the proxy\n"
+                f"warning: {path.name} still declares the proxy\n"
                 "  → remove `proxy` from it, or the next bootstrap sets it again"
             )
         return outcome
+
+    def _may_edit_inventory(self, context: ClusterReader, report: Report | None) -> bool:
+        """Return whether to offer the edit. The inventory keeps its proxy as long as any host may have it."""
+        proxy = context.cluster.proxy
+        is_done_everywhere = context.selects_all_hosts and report and not (report.failed or report.interrupted)
+        return bool(self._offers_edit and is_done_everywhere and (proxy.configured or proxy.ca))
 
 
 def _make_unset_step(step: Step) -> Step:

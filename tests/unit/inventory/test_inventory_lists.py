@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from mesosctl.errors import RefusedError
-from mesosctl.inventory import edit
+from mesosctl.inventory import edit, proxy_edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
 from mesosctl.model import NoProxy, ProxyUrl, Role
@@ -208,7 +208,7 @@ def test_lists_have_the_first_edition_until_their_hosts_say_otherwise():
 )
 def test_another_proxy_keeps_the_form_and_the_other_settings(before, after):
     FILE.write_text(f"masters: m\n{before}")
-    assert edit.with_proxy(FILE, ProxyUrl("http", "new", 3128)).decode() == f"masters: m\n{after}"
+    assert proxy_edit.with_proxy(FILE, ProxyUrl("http", "new", 3128)).decode() == f"masters: m\n{after}"
 
 
 def agents(text):

@@ -1,0 +1,104 @@
+"""Edits the section `proxy` of an inventory, and keeps the file's comments and layout.
+
+Each function returns the new content, or raises RefusedError if the file cannot be edited safely.
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from mesosctl.inventory.document import Document
+from mesosctl.inventory.edit import read, refusing_unsafe_edits
+from mesosctl.inventory.yaml_text import format_flow
+from mesosctl.model import ProxyUrl
+from mesosctl.model.proxy import PROXY
+from mesosctl.settings.reader import KeyPath
+
+_SECTION = ("proxy",)
+_SCHEMES = ("http", "https", "ftp")
+
+
+def with_proxy(path: Path, url: ProxyUrl) -> bytes:
+    """Return the inventory with this URL as the proxy for every scheme. Credentials and other settings are kept."""
+    with refusing_unsafe_edits(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
+        document = Document(read(path))
+        if not document.node(_SECTION):
+            return document.with_key(_SECTION, str(url), _format_value(str(url)), line=document.end_line).data
+
+        url_keys = _find_keys(document, *_SCHEMES)
+        if not url_keys and _is_mapping(document):
+            for scheme in ("https", "http"):
+                document = _set_key(document, scheme, str(url))
+            return document.data
+
+        for key in url_keys or [_SECTION]:
+            address = str(url).replace("://", f"://{_extract_credentials(str(document.value(key)))}", 1)
+            document = document.with_value(key, address, written=_format_value(address))
+        return document.data
+
+
+def with_credentials(path: Path, data: bytes, username: str, password_reference: str) -> bytes:
+    """Return the inventory with this user name and reference to a password, and without credentials in its URLs."""
+    by_hand = f"write `username: {username}` and `password: {password_reference}` below `proxy`"
+    with refusing_unsafe_edits(path, by_hand):
+        document = Document(data)
+        if not _is_mapping(document):
+            url = _remove_credentials(document.value(_SECTION))
+            section = {"http": url, "https": url, "username": username, "password": password_reference}
+            return document.with_block(_SECTION, section, _format_value).data
+
+        for key in _find_keys(document, *_SCHEMES):
+            url = _remove_credentials(document.value(key))
+            if url != document.value(key):
+                document = document.with_value(key, url, written=_format_value(url))
+        return _set_key(_set_key(document, "password", password_reference), "username", username).data
+
+
+def without_proxy(path: Path) -> bytes:
+    """Return the inventory without the proxy's addresses, credentials and CA.
+
+    `no_proxy`, `tools` and `users` are kept. They describe the site, so they will also apply to its next proxy.
+    """
+    with refusing_unsafe_edits(path, "delete `proxy` from it"):
+        document = Document(read(path))
+        if not _find_keys(document, "no_proxy", "tools", "users"):
+            return document.without_key(_SECTION).data
+
+        for key in _find_keys(document, *_SCHEMES, "username", "password", "ca"):
+            document = document.without_key(key)
+        return document.data
+
+
+def _is_mapping(document: Document) -> bool:
+    return isinstance(document.value(_SECTION), dict)
+
+
+def _find_keys(document: Document, *names: str) -> list[KeyPath]:
+    """Return the paths of those keys of the section that have a value, in whichever spelling the file uses."""
+    paths = ((*_SECTION, spelling) for name in names for spelling in (name, *PROXY.keys[name].synonyms))
+    return [path for path in paths if document.value(path)]
+
+
+def _set_key(document: Document, name: str, value: str) -> Document:
+    path = (*_SECTION, name)
+    if document.value(path) == value:
+        return document
+    if document.node(path):
+        return document.with_value(path, value, written=_format_value(value))
+    return document.with_key(path, value, _format_value(value))
+
+
+def _extract_credentials(address: str) -> str:
+    """Return the `user:password@` of an address, or "" if it has none."""
+    credentials, at_sign, _ = address.split("://", 1)[-1].rpartition("@")
+    return credentials + at_sign
+
+
+def _remove_credentials(address: str) -> str:
+    return address.replace(_extract_credentials(address), "", 1)
+
+
+def _format_value(text: str) -> str:
+    """Return a text as YAML. Unlike `format_flow`, leave ordinary URLs and references without quotes."""
+    return text if re.fullmatch(r"[\w.-]+:[\w.:/@%-]*[\w/]", text) else format_flow(text)
