@@ -37,6 +37,7 @@ from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import EXPIRES_SOON_TITLE, diagnose, fetch_installed_certificates, find_faulty_hosts
 from mesosctl.inspection.overload import OverloadedHost, find_overloaded
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
+from mesosctl.inspection.proxy.installed_password import borrow_password, describe_missing_password
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
 from mesosctl.inspection.status import ClusterStatus, gather_status, with_disasters
 from mesosctl.model import Cluster, Role
@@ -83,9 +84,12 @@ def examine(run: Run, *, probe: bool) -> Examination:
     `probe`, this function also launches a test task on each agent, and requests the apps as a client would. Raises
     KeyboardInterrupt if the run is interrupted while the facts and the status are gathered.
     """
+    borrow_password(run)
     gather_deeply(run, prerequisites=False)
     cluster = run.cluster
-    proxy.gather_proxy_facts(run)
+    why_proxy_untested = describe_missing_password(cluster.proxy)
+    if not why_proxy_untested:
+        proxy.gather_proxy_facts(run)
     certificates = fetch_installed_certificates(run)
     # `with_disasters` fills `status.disasters` if ZooKeeper has lost its data or its quorum.
     status = with_disasters(run, gather_status(run))
@@ -136,7 +140,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
         *work_causes.find_expiring_ca(cluster, status),
         *causes,
     ]
-    causes += proxy_causes.find(run, agent_proxy_settings)
+    if not why_proxy_untested:
+        causes += proxy_causes.find(run, agent_proxy_settings)
     causes += [
         *work_causes.summarize_failed_probes(probes),
         *work_causes.find_apps_awaiting_agents(cluster, status),
@@ -172,6 +177,9 @@ def examine(run: Run, *, probe: bool) -> Examination:
     warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += lost_volume_warnings.result()
     warnings += docker_restarts.find_warnings(run.facts, status.troubled_apps)
+    if why_proxy_untested:
+        fix = "set that variable or create that file, and run doctor again"
+        warnings.append(Problem("proxy", (), why_proxy_untested, fix, title="the proxy was not tested"))
     if spread_warnings:
         warnings += spread_warnings.result()
 

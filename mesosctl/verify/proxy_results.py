@@ -13,6 +13,7 @@ from mesosctl.engine.limit import Limit
 from mesosctl.engine.run import Options
 from mesosctl.facts.proxy import ProxyTrial
 from mesosctl.inspection.proxy import proxy_trial
+from mesosctl.inspection.proxy.installed_password import borrow_password, describe_missing_password
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.context import ClusterReader
 
@@ -31,14 +32,12 @@ class ProxyResult:
 
 def run_proxy_test(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, ProxyResult]:
     """Test the inventory's proxy from these hosts, and return the results by host name."""
-    password = cluster.proxy.password
-    if password and password.value is None:
-        omission = f"the proxy's password ({password.reference}) is not available"
-        return {host.name: ProxyResult(omission=omission) for host in hosts}
-
     limit = Limit(hosts=tuple(hosts), stages=None)
     context = ClusterReader(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
     with context.open_run() as run:
+        borrow_password(run)
+        if omission := describe_missing_password(run.cluster.proxy):
+            return {host.name: ProxyResult(omission=omission) for host in hosts}
         trials = proxy_trial.gather(run)
 
     results = {}
