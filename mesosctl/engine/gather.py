@@ -84,7 +84,6 @@ def gather(
     lock: Lock | None = None,
     deep: bool = False,
     prerequisites: bool = True,
-    package_sources: bool = True,
     on_lock_wait: LockWaitCallback = ignore_progress,
 ) -> Facts:
     """Run the facts program on a host, and return the host's facts. `execute` runs a shell program on that host.

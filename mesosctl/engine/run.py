@@ -217,7 +217,6 @@ class Run:
         *,
         deep: bool = False,
         prerequisites: bool = True,
-        package_sources: bool = True,
         unlocked: Collection[str] = (),
     ) -> None:
         """Fill `self.facts` for every host that can be reached.
@@ -226,8 +225,7 @@ class Run:
         another run has locked a host, RefusedError is raised before anything is changed.
 
         `deep` adds the costly facts that only diagnoses need, such as the results of network tests. If both `deep` and
-        `prerequisites` are true, the facts also cover what an installation needs, such as free disk space. That
-        includes a download from each package source, unless `package_sources` is false.
+        `prerequisites` are true, the facts also cover what an installation needs, such as free disk space.
         """
         lock_holders: dict[str, Holder] = {}
 
@@ -245,7 +243,6 @@ class Run:
                         lock=lock,
                         deep=deep,
                         prerequisites=prerequisites,
-                        package_sources=package_sources,
                         on_lock_wait=on_lock_wait,
                     )
             except LockedError as error:
