@@ -38,6 +38,12 @@ LOOK = (
     "find /etc /root/.wgetrc /root/.m2 /root/.gitconfig /usr/bin -type f ! -path '*/repository/*' "
     "-printf '%p %m %u:%g ' -exec sha256sum {} ';' 2>/dev/null || :"
 )
+OLDER_PROXY = """
+echo 'Acquire::http::Proxy "http://127.0.0.1:7";' >/etc/apt/apt.conf
+git config --file /root/.gitconfig http.proxy http://127.0.0.1:7
+echo 'export http_proxy=http://127.0.0.1:7' >/etc/profile.d/site.sh
+"""
+"""Settings that win over ours, so that no tool works unless `proxy set` disables them."""
 START_CONTAINER = (
     "cd / && tar -chf - bin/sleep lib64/ld-linux-x86-64.so.2 lib/x86_64-linux-gnu/libc.so.6 | docker import - sleeper "
     "&& docker run --detach --name sleeper --network none sleeper sleep 3600"
@@ -96,6 +102,7 @@ def original(cluster: Cluster, site: Site) -> str:
 
     cluster.edit(add_node)
     cluster.mesosctl("bootstrap", "--yes", "--limit", "h1")
+    cluster.sh("h1", OLDER_PROXY)
     return cluster.sh("h1", LOOK)
 
 
@@ -266,6 +273,7 @@ def test_bootstrap_agrees_and_unset_gives_back_what_was_there(told: Cluster, ori
     before = start_times(told)
     told.mesosctl("proxy", "unset", "--yes", "--limit", "h1")
     assert told.sh("h1", LOOK) == original
+    told.sh("h1", "rm /etc/apt/apt.conf /root/.gitconfig /etc/profile.d/site.sh")
     container, daemon = start_times(told)
     assert container == before[0]
     assert daemon > before[1]

@@ -106,13 +106,14 @@ def test_a_host_behind_an_intercepting_proxy(host: Cluster, site: proxies.Site) 
     host.mesosctl("plan")
 
     host.sh("h1", """echo 'Acquire::http::Proxy "http://127.0.0.1:9";' >/etc/apt/apt.conf""")
-    for command, code in (("plan", 0), ("proxy set", 0), ("proxy test", 1), ("verify -k package_manager", 1)):
+    for command, code in (("plan", 0), ("proxy test", 1), ("verify -k package_manager", 1)):
         done = host.mesosctl(*command.split(), expect=code)
         assert "/etc/apt/apt.conf overrides" in done.stdout + done.stderr, command
-    host.sh("h1", "rm /etc/apt/apt.conf")
+    assert host.changed("proxy", "set", "--yes") == ["h1 disable the older proxy in /etc/apt/apt.conf:1"]
 
     assert "h1 service docker" in host.changed("proxy", "unset", "--yes")
     assert (host.sh("h1", STORE), host.sh("h1", KEYSTORE)) == (before, "0\n")
+    host.sh("h1", "rm /etc/apt/apt.conf")
 
 
 def test_a_host_without_ca_certificates_and_reset(host: Cluster, site: proxies.Site) -> None:

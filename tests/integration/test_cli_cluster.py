@@ -340,7 +340,8 @@ class TestProxy:
     def test_a_setting_that_sends_a_tool_the_wrong_way_is_found(self, was_set: Mesosctl) -> None:
         was_set("exec", "-l", "h3", "echo 'proxy = http://10.77.77.77:1/' >/root/.curlrc")
         try:
-            text = was_set("proxy", "test", "-l", "h3", "http://localhost/", "http://h1/", status=0)
+            text = was_set("proxy", "test", "-l", "h3", "http://localhost/", "http://h1/", status=1)
+            assert "/root/.curlrc overrides" in text
             assert "proxy!" not in text  # no_proxy still counts
             was_set("exec", "-l", "h3", "echo 'noproxy = nobody' >>/root/.curlrc")
             text = was_set("proxy", "test", "-l", "h3", "http://h1/", status=1)

@@ -9,6 +9,7 @@ import pytest
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.facts.proxy_overrides import CandidateFile, OverrideFacts
 from mesosctl.inspection import package_sources
 from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.inventory.load import load_inventory
@@ -106,6 +107,26 @@ def test_the_proxy_is_tried_if_any_host_has_other_settings(cli, hosts, proxy, po
 
     assert "--accept proxy-login" in cli("bootstrap -y", 4).err
     assert (len(proxy.asked_by), hosts.written) == (1, [])
+
+
+@pytest.mark.parametrize(
+    ("command", "is_new", "answer", "disables"),
+    [
+        ("proxy set", False, "503", True),
+        ("proxy set", False, "error refused", False),
+        ("bootstrap", True, "503", True),
+        ("bootstrap", False, "503", False),
+    ],
+)
+def test_older_settings_are_disabled_only_after_a_passed_test(cli, hosts, proxy, command, is_new, answer, disables):
+    proxy.answer = answer
+    give_settings(hosts, names(), declared_settings())
+    file = CandidateFile(path="/etc/apt/apt.conf", kinds=("apt",), text='Acquire::http::Proxy "http://old:1";')
+    host = hosts[names()[-1]]
+    enabled = frozenset() if is_new else frozenset({"mesos-agent"})
+    host.facts = replace(host.facts, enabled=enabled, proxy_overrides=OverrideFacts(files=(file,)))
+
+    assert ("disable the older proxy in /etc/apt/apt.conf:1" in cli(f"{command} --dry-run", 2).out) == disables
 
 
 def test_an_unchanged_proxy_is_not_tried(cli, hosts, proxy):
