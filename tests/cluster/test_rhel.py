@@ -84,7 +84,7 @@ def before(host: Cluster) -> str:
 def cluster(host: Cluster, site: Site, before: str) -> Cluster:
     """The same, bootstrapped despite a dead repository, and started."""
     serve(host.lab, site)
-    write(host, "/etc/yum.repos.d/dead.repo", "[dead]\nname=d\nbaseurl=file:///srv/dead\nskip_if_unavailable=0\n")
+    write(host, "/etc/yum.repos.d/dead.repo", "[dead]\nbaseurl=file:///srv/dead\ngpgcheck=0\nskip_if_unavailable=0\n")
     host.mesosctl("bootstrap", "--yes")
     host.sh("h1", "rm /etc/yum.repos.d/dead.repo")
     host.mesosctl("start-cluster")
