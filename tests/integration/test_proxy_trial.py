@@ -350,6 +350,10 @@ def test_the_list_of_mirrors_of_a_cloud_image_is_followed(host: AptHost, company
     host.set_source(f"mirror+file:{host.folder}/mirrors.list stable main")
     assert host.try_proxy(without_login(company.urls["open"])).message.endswith(f"delivers {host.index}")
 
+    (host.folder / "mirrors.list").write_text(f"{mirror}\tpriority:1\nhttp://{OUTSIDE}:{free_port()}/\tpriority:2\n")
+    host.set_source(f"mirror+file:{host.folder}/mirrors.list old main")
+    assert host.try_proxy(without_login(company.urls["open"])).message.endswith(f"delivers {mirror}dists/old/")
+
 
 def test_the_routes_of_dnfs_repositories_are_found(tmp_path: Path) -> None:
     (tmp_path / "dnf.conf").write_text("[main]\nproxy = http://old:1\n")

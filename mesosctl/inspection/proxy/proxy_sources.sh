@@ -188,8 +188,12 @@ try_apt_source() {
 	_packages=${1%%|*}
 	for _url in "${1#*|}InRelease" "${1#*|}Release" ${_packages:+"$_packages.xz" "$_packages.gz" "$_packages.bz2" "$_packages"}; do
 		fetch_with_apt "$_url"
-		# Object stores answer with 403 for a file that does not exist.
-		case $outcome in "status 40"[34]) ;; *) return ;; esac
+		case $outcome:$_url in
+		"status 407":*) return ;;
+		"status 40"[34]:*) ;; # object stores answer with 403 for a file that does not exist
+		status*:mirror*) ;;   # a dead mirror's status can hide another mirror's 404
+		*) return ;;
+		esac
 	done
 }
 
