@@ -72,6 +72,21 @@ def test_only_a_person_can_trust_a_key(line, code, mesosctl, hosts, questions):
     assert (trusted(), questions) == ([], [])
 
 
+def test_proxy_set_asks_for_fingerprints_only_if_a_person_can_answer(mesosctl, hosts, questions, monkeypatch):
+    monkeypatch.setattr("mesosctl.cli.session.Session.perform", lambda *_, **__: 0)
+    hosts["a1"].key_state = State.UNKNOWN
+    command = "proxy set http://127.0.0.1:3128"
+    for option in ("--yes", "--dry-run", "--output json"):
+        mesosctl(f"{command} {option}")
+    with monkeypatch.context() as without_terminal:
+        without_terminal.setattr("sys.stdin.isatty", lambda: False)
+        mesosctl(command)
+    assert (trusted(), questions) == ([], [])
+
+    mesosctl(command)
+    assert (trusted(), questions) == ([*SERVERS, "a1"], ["Is this fingerprint correct?"])
+
+
 def test_a_changed_key_is_not_trusted_along_with_unknown_ones(mesosctl, hosts, questions):
     hosts["m1"].key_state, hosts["a1"].key_state = State.CHANGED, State.UNKNOWN
     assert "THE KEY OF m1 HAS CHANGED" in mesosctl("bootstrap").out
