@@ -111,7 +111,8 @@ exec_dnf() {
 		--disableplugin=subscription-manager,product-id "$@" </dev/null
 }
 
-dnf_can_install() { exec_dnf 120 "$folder/all" -C $working_only --assumeno install "$@" 2>&1 | grep -q '^Transaction Summary'; }
+# dnf_can_install NAMES…: keys do not matter for a simulation, but dnf would refuse it on a host that has none yet.
+dnf_can_install() { exec_dnf 120 "$folder/all" -C $working_only --nogpgcheck --assumeno install "$@" 2>&1 | grep -q '^Transaction Summary'; }
 
 # list_repositories: prints `ID ADDRESS FILE:LINE` for each enabled repository.
 list_repositories() {
