@@ -114,6 +114,9 @@ def set_(
     The hosts first test the proxy. Nothing is changed if the proxy rejects the credentials, or if a host would no
     longer get its package index. The command then shows what will change, and asks for confirmation.
 
+    Older settings that would override the proxy are disabled until `proxy unset`. Exits with 1 if one of the system's
+    or root's remains.
+
     Agents and Docker restart if their settings change, on one host first and then in batches. Tasks keep running with
     the previous settings, and the command lists their apps.
 
