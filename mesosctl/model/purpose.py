@@ -8,6 +8,7 @@ root". A plan prints one line for each purpose, however many resources share it.
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import NamedTuple
 
 from mesosctl.support.frozen import frozen
 
@@ -29,8 +30,7 @@ class Topic(StrEnum):
     DATA = "Data"
 
 
-@frozen()
-class Brief:
+class Brief(NamedTuple):
     """The short form of a purpose. A long plan has one line for each phrase: `configure ZooKeeper, Mesos`."""
 
     phrase: str
