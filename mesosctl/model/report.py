@@ -140,6 +140,8 @@ class HostReport:
     failure: HostFailure | None = None
     notes: list[str] = field(default_factory=list)
     """Things that the operator has to do on this host, e.g. reboot."""
+    brief_notes: dict[str, str] = field(default_factory=dict)
+    """The short forms of some notes, by the note. The screen shows them unless -v is given."""
 
     def count(self, status: Status) -> int:
         return sum(result.status is status for stage in self.stages for result in stage.results)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.cli.output.phrases import describe_change, format_on_hosts, get_added_kind
 from mesosctl.model.purpose import UNMENTIONED, Brief, Topic
-from mesosctl.model.report import Report, Result, Status, Verb
+from mesosctl.model.report import Report, Result, StageResult, Status, Verb
 
 _BLOCK_RESOURCE = re.compile(r"block \S+ in (.+)")
 
@@ -59,9 +59,7 @@ def collect_sections(
     # The lines of each section, by phrase and subject.
     sections: dict[str, dict[tuple[str, str], PlanLine]] = {topic: {} for topic in Topic}
     for host, stage in host_stages:
-        for result in stage.results:
-            if result.status is not status:
-                continue
+        for result in _select_results(stage, status):
             heading = result.purpose.topic if result.purpose else titles.get(stage.stage, stage.stage)
             lines = sections.setdefault(heading, {})
             phrase, subjects = _word_change(result)
@@ -72,6 +70,18 @@ def collect_sections(
                 _add_detail(lines[phrase, subject], host, result, own_paths.get(host, ()))
 
     return {heading: _join_lines(lines.values()) for heading, lines in sections.items() if lines}
+
+
+def _select_results(stage: StageResult, status: Status) -> list[Result]:
+    """Return a stage's results with this status. If one of them undoes a purpose, so do all that share it.
+
+    The commands around a restart of Docker run in a separate program, which cannot tell that their purpose is undone.
+    """
+    results = [result for result in stage.results if result.status is status]
+    undone = {result.purpose for result in results if result.undoes_purpose}
+    return [
+        replace(result, undoes_purpose=True) if undone and result.purpose in undone else result for result in results
+    ]
 
 
 def _begin_line(result: Result, phrase: str, subject: str) -> PlanLine:

@@ -63,9 +63,9 @@ def show_text(report: Report, *, verbose: bool = False, state: str = "") -> None
     echo("\n".join(format_summary(report, size.columns, height, verbose=verbose, state=state)), wrap=True)
 
 
-def show_notes(report: Report) -> None:
+def show_notes(report: Report, *, verbose: bool) -> None:
     """Print the notes of a dry run, which the list of its changes leaves out."""
-    for line in _format_notes(report, shutil.get_terminal_size((100, 40)).columns):
+    for line in _format_notes(report, shutil.get_terminal_size((100, 40)).columns, verbose=verbose):
         echo(line, wrap=True)
 
 
@@ -128,7 +128,7 @@ def format_summary(report: Report, width: int, height: int, *, verbose: bool = F
     head = ["", _format_headline(report)]
     max_body_lines = height - 1 - len(head)
     achievements = [f"  {line}" for line in (state, *format_achievements(report)) if line]
-    notes = _format_notes(report, width)
+    notes = _format_notes(report, width, verbose=verbose)
     interruption = _format_interruption(report, width)
 
     failures = _format_failures(report, width, verbose=verbose, shortens_messages=height < _UNLIMITED_HEIGHT)
@@ -236,12 +236,12 @@ def _colour_red(text: str) -> str:
     return click.style(text, fg="red")
 
 
-def _format_notes(report: Report, width: int) -> list[str]:
+def _format_notes(report: Report, width: int, *, verbose: bool) -> list[str]:
     """Return the section `Notes:`, with each distinct note and its hosts, or [] if there are none."""
     groups: dict[str, list[str]] = {}
     for name, host in report.hosts.items():
         for note in host.notes:
-            groups.setdefault(note, []).append(name)
+            groups.setdefault(note if verbose else host.brief_notes.get(note, note), []).append(name)
     rows = [f"  {click.style(note, fg='yellow')}: {host_list(hosts, width // 2)}" for note, hosts in groups.items()]
     return ["", "Notes:", *rows] if rows else []
 

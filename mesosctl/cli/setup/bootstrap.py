@@ -140,7 +140,7 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
 
         will_ask = plan.pending and not (dry_run or self.yes)
         if will_ask and plan.report:
-            summary.show_notes(plan.report)
+            summary.show_notes(plan.report, verbose=self.session.options.verbose)
 
         # The plan warns that an unsecured cluster lets others run commands as root. The warning is printed
         # last, so that it appears directly above the request for confirmation.

@@ -57,6 +57,7 @@ def announce_upgrades(run: Run) -> None:
                 f"whether {', '.join(packages.unforeseen)} would replace or upgrade other packages is unknown until "
                 "the package lists are downloaded; bootstrap removes none"
             )
+            run.report.hosts[host.name].brief_notes[notes[-1]] = "the installation may upgrade other packages"
 
 
 def predict_side_effects(host: Host, packages: Sequence[Packages], execute: Execute) -> PackageFacts:

@@ -91,6 +91,18 @@ class TestSummary:
         lines = text(report(host("h1", notes=("reboot required",)), host("h2", notes=("reboot required",))))
         assert lines[-2:] == ["Notes:", "  reboot required: h1-h2"]
 
+    def test_a_long_note_is_shortened_only_on_the_plain_screen(self) -> None:
+        noted = report(HostReport(host="h1", notes=["long"], brief_notes={"long": "short"}))
+        assert text(noted)[-1] == "  short: h1"
+        assert "long" in summary.format_summary(noted, 80, 24, verbose=True)[-1]
+        assert summary.build_document(noted)["hosts"]["h1"]["notes"] == ["long"]
+
+    def test_a_command_that_helps_to_undo_a_purpose_is_not_reported_as_applying_it(self) -> None:
+        command = Result(resource="reload", status=Status.CHANGED, purpose=Purpose(Topic.SYSTEM, "set it", "unset it"))
+        h1 = host("h1")
+        h1.stages[0].results += [replace(command, resource="file /a", undoes_purpose=True), command]
+        assert text(report(h1))[2:] == ["  Done: unset it on h1"]
+
     def test_after_ctrl_c_it_says_where_the_hosts_stopped(self) -> None:
         stopped = HostFailure(cause="interrupted", message="interrupted while it was running")
         found = report(
