@@ -147,7 +147,7 @@ class UnsetProxy(StepsOperation):
         warn_of_outdated_apps(context)
 
         path = context.cluster.path
-        question = f"Remove the proxy from {path.name} too, so that bootstrap does not set it again?"
+        question = f"Remove the proxy from {path.name} too?"
         if self._may_edit_inventory(context, outcome.report) and context.events.offer(question):
             context.write_inventory(proxy_edit.without_proxy(path))
         elif context.cluster.proxy.configured:
