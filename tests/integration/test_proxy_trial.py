@@ -341,6 +341,15 @@ def test_a_mirror_that_bypasses_the_proxy_needs_none(host: AptHost, company: Com
     assert host.try_proxy(without_login(company.urls["open"])).result is TrialResult.ACCEPTED
 
 
+def test_an_exception_with_another_proxy_is_a_warning(host: AptHost, company: CompanySquid) -> None:
+    file, dead = host.folder / "apt.conf.d/50own", f"127.0.0.1:{free_port()}"
+    setting = f'Acquire::http::Proxy::{OUTSIDE} "http://joe:secret@{dead}";'
+    file.write_text(f"\n{setting}\n// {setting}\n")
+    trial = host.try_proxy(without_login(company.urls["open"]))
+    assert trial.message.startswith(f"{file}:2 sends {host.index} to another proxy ({dead}), where it fails")
+    assert (trial.result.is_failure, "remove that setting" in trial.fix) == (False, True)
+
+
 def test_apt_trusts_the_ca_of_a_proxy_that_speaks_tls(host: AptHost, squid: Squid) -> None:
     assert "and delivers" in host.try_proxy(behind(squid.tls_url, https=None, ca=squid.ca.read_text())).message
 
@@ -368,6 +377,7 @@ def test_the_routes_of_dnfs_repositories_are_found(tmp_path: Path) -> None:
     lines = subprocess.check_output(["sh", "-c", f"{script}list_routes"], text=True).splitlines()
     routes = {words[0]: words[3] for words in map(str.split, lines)}
     assert routes == {"own": "bypass", "cdn": "http://old:1/", "inside": "bypass", "list": "http://old:1/"}
+    assert subprocess.check_output(["sh", "-c", f"{script}locate_exception own"], text=True) == f"{tmp_path}/a.repo:6\n"
 
 
 def test_https_for_a_plain_port_gets_the_line_to_write(host: AptHost, company: CompanySquid) -> None:

@@ -1,6 +1,6 @@
 """Turns what a host has printed during the proxy test into one result for each proxy address.
 
-`proxy_trial.sh` prints three kinds of lines. NUMBER is the position of the proxy's address in `list_distinct_urls`.
+`proxy_trial.sh` prints four kinds of lines. NUMBER is the position of the proxy's address in `list_distinct_urls`.
 
 `source NAME URL ROUTE OUTCOME` reports the download of a package index, and `download NUMBER URL OUTCOME` a request to
 a Docker mirror. The outcome is one of:
@@ -9,6 +9,8 @@ a Docker mirror. The outcome is one of:
 - `page STATUS`: an HTML page has arrived in its place, with a status that claims success;
 - `status STATUS` or `error MESSAGE`: the download has failed, for which the destination may be to blame;
 - `no-client`: the host has neither curl nor wget.
+
+`exception NAME [FILE:LINE]` reports a source that the host sends to another proxy than the tested one.
 
 `trial NUMBER OUTCOME` reports an answer that certainly comes from the proxy itself. The outcome is one of:
 
@@ -22,7 +24,7 @@ a Docker mirror. The outcome is one of:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -30,6 +32,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.model import Proxy, ProxyUrl
 from mesosctl.support.text import plural
+from mesosctl.tasks.common.proxy_url import extract_server
 
 TEST_HOST_NAME = "mesosctl.invalid"
 """A host name that cannot exist (RFC 2606), so a request for it goes no further than the proxy and its name server."""
@@ -44,7 +47,8 @@ The advice shows the whole `proxy` section, because the inventory may have the s
 place for a user name.
 """
 ALLOW_ADVICE = (
-    "ask the proxy's administrator to allow this server, or add it to no_proxy if the hosts reach it directly"
+    "ask the proxy's administrator whether it denies these hosts or that server; "
+    "if the hosts reach the server directly, add it to no_proxy"
 )
 _UNKNOWN_NAME_STATUSES = ("404", "500", "502", "503", "504")
 """The statuses with which proxies report that they have accepted a request, but cannot find its server."""
@@ -111,7 +115,27 @@ def parse_trials(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
         if not trial.result.is_failure and _refuses_all(sources, all_sources, own_lines):
             trial = _report_undelivered(url, sources)
         trials.append(trial)
+
+    if trials and not trials[0].result.is_failure:
+        trials[0] = _add_diverted_sources(trials[0], all_sources, dict(answer.pairs("exception")))
     return trials
+
+
+def _add_diverted_sources(trial: ProxyTrial, sources: Sequence[Download], places: Mapping[str, str]) -> ProxyTrial:
+    """Add a warning for each setting that sends a source to another proxy. `places` has FILE:LINE by source name."""
+    warnings: dict[tuple[str, str], str] = {}
+    for source in sources:
+        if source.name in places:
+            place = places[source.name] or "a setting of the package manager"
+            failure = "" if source.has_arrived else f", where it fails: {source.reason}"
+            warning = f"{place} sends {source.title} to another proxy ({extract_server(source.route)}){failure}"
+            warnings.setdefault((place, source.route), warning)
+    if not warnings:
+        return trial
+
+    fix = "mesosctl keeps exceptions for single servers; remove that setting to use the inventory's proxy"
+    message = "; ".join([*warnings.values(), trial.message.replace("the proxy", "the inventory's proxy", 1)])
+    return replace(trial, message=message, fix=f"{fix}; {trial.fix}" if trial.fix else fix)
 
 
 def parse_sources(answer: PrintedValues) -> list[Download]:

@@ -145,6 +145,22 @@ list_routes() {
 		}'
 }
 
+# locate_exception NAME URL ROUTE: prints FILE:LINE of the setting that gives this source a proxy of its own.
+locate_exception() {
+	if [ "$manager" != apt ]; then
+		awk -v section="[$1]" '/^\[/ { is_inside = index($0, section) == 1 }
+			is_inside && /^proxy *=/ { print FILENAME ":" FNR }' /etc/yum.repos.d/*.repo
+		return
+	fi
+
+	_server=${2#*://} _other_proxy=${3#*://}
+	eval "$(apt-config shell _parts Dir::Etc::Parts/d _main Dir::Etc::Main/f)"
+	for _file in "$_parts"* "$_main"; do
+		case ${_file##*/} in *[!A-Za-z0-9_.-]*) continue ;; *.conf) ;; *.*) continue ;; esac
+		grep -aHinsF -e "${_server%%[:/]*}" "$_file"
+	done | grep -aF -e "${_other_proxy%/}" | awk -F : '$3 !~ /^[ \t]*(#|\/\/)/ { print $1 ":" $2 }'
+}
+
 # fetch_with_apt URL: downloads an index, checks its content, and sets `outcome`.
 fetch_with_apt() {
 	_address=$1 _logins=

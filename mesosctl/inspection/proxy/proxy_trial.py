@@ -127,6 +127,7 @@ def build_program(proxy: Proxy, destinations: Destinations) -> str:
     trial_variables = {
         "packages": "1" if destinations.package_sources else "",
         "registry": f"{destinations.registry.rstrip('/')}/v2/" if destinations.registry else "",
+        "declared_routes": " ".join(map(str, list_distinct_urls(proxy))),
         "download_seconds": str(DOWNLOAD_SECONDS),
         "request_seconds": str(REQUEST_SECONDS),
         "test_name": TEST_HOST_NAME,

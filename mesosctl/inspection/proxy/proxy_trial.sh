@@ -9,6 +9,7 @@
 #   download_seconds, request_seconds   how long a download and a request may take
 #   ca                                  certificates to trust besides the system's, or nothing
 #   registry                            the address of a Docker registry's API, or nothing
+#   declared_routes                     the proxy's URLs, without credentials
 #   packages                            1 to test the package sources, with the functions of proxy_sources.sh
 
 # Reads the headers of an answer, and prints the authentication methods that it offers. Cntlm is recognized by its realm,
@@ -185,6 +186,10 @@ tried_sources=
 if [ "$packages" = 1 ] && find_sources; then
 	tried_sources=$(use_new_settings; list_routes | try_sources)
 	printf '%s\n' "$tried_sources" | sed -n "/./s/^/$n source /p"
+	printf '%s\n' "$tried_sources" | while read -r _name _url _route _; do
+		case " bypass direct $declared_routes " in *" $_route "*) continue ;; esac
+		tell exception "$_name $(locate_exception "$_name" "$_url" "$_route" | tail -n 1)"
+	done
 fi
 
 # The clients read certificates only from files.
