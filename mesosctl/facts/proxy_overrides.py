@@ -56,6 +56,8 @@ class CandidateFile:
     """The content, or "" if the file is gone or no longer mentions a proxy."""
     access: Access = Access.WRITABLE
     note: EditNote | None = None
+    mode: str = ""
+    """The permissions, which are known only for an administrator's /etc/profile.d/proxy.sh and for its copy."""
 
 
 @frozen(kw_only=True)
@@ -97,6 +99,7 @@ def read(answer: PrintedValues) -> OverrideFacts:
         if kind != "noted" and path in texts:
             kinds.setdefault(path, []).append(kind)
 
+    modes = dict(answer.pairs("override_mode"))
     files = (
         CandidateFile(
             path=path,
@@ -104,6 +107,7 @@ def read(answer: PrintedValues) -> OverrideFacts:
             text=texts.get(path, ""),
             access=accesses.get(path, Access.WRITABLE),
             note=notes.get(path),
+            mode=modes.get(path, ""),
         )
         for path in sorted(kinds)
     )

@@ -82,6 +82,22 @@ add_variable_files() {
 	done
 }
 
+# Lists the profiles that mesosctl's own overrides or replaces. Call it last, because a later file may include them.
+add_early_profiles() {
+	for _file in "$_etc"/profile.d/*.sh; do
+		[ -f "$_file" ] || continue
+		case ${_file##*/} in
+		proxy.sh | proxy-former.sh)
+			{ read -r _line; read -r _line; } <"$_file"
+			case $_line in *"Written by mesosctl"*) continue ;; esac
+			tell override_mode "${_file#"$override_root"} $(stat -L -c %04a "$_file")"
+			;;
+		[Q-Z]*) continue ;;
+		esac
+		[ "${_file##*/}" \> proxy.sh ] || add_candidate shell-early "$_file"
+	done
+}
+
 add_docker_files() {
 	_has_unit=
 	for _folder in "$_etc/systemd/system" "$override_root/run/systemd/system" "$override_root/usr/lib/systemd/system"; do
@@ -130,8 +146,10 @@ send_override_files() {
 		add_home_files
 	done
 
-	# A file that mesosctl has edited must be restored even if its tool is off now.
 	_owner=root
+	if is_searched profile; then add_early_profiles; fi
+
+	# A file that mesosctl has edited must be restored even if its tool is off now.
 	for _file in "$override_root"/var/lib/mesosctl/proxy-overrides/*; do
 		if [ -f "$_file" ] && { read -r _edited && read -r _line; } <"$_file"; then
 			tell override_note "$_line"

@@ -50,7 +50,7 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection.proxy import proxy_processes, proxy_routes
-from mesosctl.inspection.proxy.proxy_review import RoutesReview, SettingsReview, normalize_test_url
+from mesosctl.inspection.proxy.proxy_review import Review, RoutesReview, SettingsReview, normalize_test_url
 from mesosctl.inspection.proxy.proxy_routes import Route
 from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
@@ -238,7 +238,7 @@ def _show_settings(cluster: Cluster, report: Report, review: SettingsReview, *, 
         echo("no proxy is declared or set")
     if apps := proxy_processes.connect_and_find_outdated_apps(cluster, review.agents.values()):
         echo(click.style(proxy_processes.format_restart_advice(apps), fg="yellow"))
-    _print_overrides(review.overrides)
+    _print_overrides(review)
     _print_failures(report, verbose=verbose)
 
 
@@ -284,7 +284,7 @@ def _show_routes(report: Report, review: RoutesReview, *, verbose: bool) -> None
     # `group_by_finding` yields each distinct result once, with the hosts that have it.
     for hosts, trial in group_by_finding(review.trials):
         _print_finding(hosts, trial, _choose_colour(trial))
-    _print_overrides(review.overrides)
+    _print_overrides(review)
     _print_failures(report, verbose=verbose)
 
 
@@ -309,8 +309,10 @@ def _make_document(
     return {"cluster": report.cluster, **document, "failures": build_failures_document(report)}
 
 
-def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
-    for hosts, override in group_by_finding(by_host):
+def _print_overrides(review: Review) -> None:
+    for hosts, warning in group_by_finding(review.warnings):
+        _print_finding(hosts, warning, "yellow")
+    for hosts, override in group_by_finding(review.overrides):
         _print_finding(hosts, override, "red")
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from mesosctl.facts.package_sources import SourceResult
 from mesosctl.facts.proxy import TrialResult
 from mesosctl.inspection.check import HostView
+from mesosctl.inspection.proxy.proxy_exceptions import list_kept_entries
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.docker import engine as docker
@@ -109,7 +110,9 @@ def _is_proxied(view: HostView) -> bool:
 
 def _bypasses_proxy(view: HostView, source: SourceResult) -> bool:
     host_name = re.sub(r":\d+$", "", source.server).strip("[]")
-    return source.address.startswith(("file:", "copy:")) or no_proxy.covers(view.cluster, host_name)
+    kept = list_kept_entries(view.cluster, view.host, view.facts.proxy_overrides.files)
+    has_exception = host_name.lower() in kept.get("apt", ())
+    return has_exception or source.address.startswith(("file:", "copy:")) or no_proxy.covers(view.cluster, host_name)
 
 
 def _describe_route(view: HostView) -> str:

@@ -57,12 +57,15 @@ def gather(run: Run) -> dict[str, list[ProxyOverride]]:
 
 def gather_findings(run: Run) -> dict[str, list[Finding]]:
     """Return the overrides like `gather`, each together with who can remove it."""
+    return {host.name: parse_findings(run.cluster, host, answer) for host, answer in gather_answers(run)}
+
+
+def gather_answers(run: Run) -> list[tuple[Host, PrintedValues]]:
+    """Run `build_program`, and return each host that answers with its output."""
     if not run.cluster.proxy.configured:
-        return {}
+        return []
     answers = ask(run, "proxy overrides", lambda host: build_program(run.cluster, host, with_environments=True))
-    return {
-        host.name: parse_findings(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers
-    }
+    return [(host, answers[host.name]) for host in run.hosts if host.name in answers]
 
 
 def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:

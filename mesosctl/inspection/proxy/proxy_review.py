@@ -15,23 +15,47 @@ from urllib.parse import urlsplit
 
 from mesosctl.engine.run import Run
 from mesosctl.errors import UsageError
+from mesosctl.facts import proxy_overrides as override_facts
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial
-from mesosctl.inspection.proxy import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
+from mesosctl.inspection.proxy import (
+    proxy_exceptions,
+    proxy_overrides,
+    proxy_processes,
+    proxy_routes,
+    proxy_settings,
+    proxy_trial,
+)
 from mesosctl.inspection.proxy.proxy_routes import Route
 
 
 @dataclass
-class SettingsReview:
+class Review:
+    """What both commands find in the files that mesosctl has not written. Each field is keyed by host name."""
+
+    overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
+    warnings: dict[str, list[ProxyOverride]] = field(default_factory=dict)
+    kept_exceptions: dict[str, dict[str, set[str]]] = field(default_factory=dict)
+
+    def gather_older_settings(self, run: Run) -> None:
+        for host, answer in proxy_overrides.gather_answers(run):
+            findings = proxy_overrides.parse_findings(run.cluster, host, answer)
+            files = override_facts.read(answer).files
+            self.overrides[host.name] = [finding.override for finding in findings]
+            self.warnings[host.name] = list(proxy_exceptions.find_warnings(run.cluster, host, files))
+            self.kept_exceptions[host.name] = proxy_exceptions.list_kept_entries(run.cluster, host, files)
+
+
+@dataclass
+class SettingsReview(Review):
     """The proxy settings that tools and running agents use. Each field is keyed by host name."""
 
     agents: dict[str, proxy_processes.AgentProxy] = field(default_factory=dict)
     settings: dict[str, list[proxy_settings.ToolSetting]] = field(default_factory=dict)
-    overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
 
     def gather(self, run: Run, *, with_tasks: bool) -> None:
         self.agents = proxy_processes.gather(run, with_tasks=with_tasks)
-        self.settings = proxy_settings.gather(run, self.agents)
-        self.overrides = proxy_overrides.gather(run)
+        self.gather_older_settings(run)
+        self.settings = proxy_settings.gather(run, self.agents, self.kept_exceptions)
 
     @property
     def has_passed(self) -> bool:
@@ -41,7 +65,7 @@ class SettingsReview:
 
 
 @dataclass
-class RoutesReview:
+class RoutesReview(Review):
     """Whether each tool connects directly or through the proxy, and whether the proxy accepts the credentials.
 
     Each field is keyed by host name.
@@ -51,12 +75,11 @@ class RoutesReview:
     """The names of the installed tools, and each tool's route (direct or through the proxy) to each tested URL."""
     trials: dict[str, list[ProxyTrial]] = field(default_factory=dict)
     """How each proxy answered a test request, which the code calls a "trial"."""
-    overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
 
     def gather(self, run: Run, urls: Sequence[str]) -> None:
         self.tools_and_routes = proxy_routes.gather(run, urls)
         self.trials = proxy_trial.gather(run)
-        self.overrides = proxy_overrides.gather(run)
+        self.gather_older_settings(run)
 
     @property
     def routes(self) -> dict[str, list[Route]]:

@@ -230,6 +230,8 @@ def parse_routes(
             declared = find_declared_way(cluster, host, probe.name, address)
             should_bypass_proxy = way is Way.PROXY and declared is Way.DIRECT
             excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if should_bypass_proxy else ""
+            if excuse and not cluster.proxy.configured:
+                excuse = "the host has a proxy setting of its own"
             other_proxy = way is declared is Way.PROXY and _is_other_proxy(cluster, host, probe, via)
             yield Route(
                 tool=probe.name,

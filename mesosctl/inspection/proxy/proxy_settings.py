@@ -10,7 +10,7 @@ Credentials never appear in the results. In a proxy's address, they are replaced
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask
@@ -24,6 +24,10 @@ from mesosctl.tasks.common import proxy_url
 from mesosctl.tasks.proxy.tool import HIDDEN, ProxyTool, SettingsReader
 from mesosctl.tasks.proxy.tools import TOOLS
 
+KeptExceptions = Mapping[str, Collection[str]]
+"""The destinations for which a host's own files make an exception, by tool."""
+_LIST_SEPARATORS = {"DIRECT": " ", "no_proxy": ",", "NoProxy": ","}
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ToolSetting:
@@ -34,7 +38,7 @@ class ToolSetting:
     value: str
     """The present value, "" if none is set."""
     declared: str
-    """The declared value, "" if none is declared."""
+    """The declared value, "" if none is declared. A list that is correct includes the host's own exceptions."""
     waits_for_restart: bool = False
     """Whether the value differs only because the tool has not been restarted yet.
 
@@ -46,7 +50,9 @@ class ToolSetting:
         return self.value == self.declared or self.waits_for_restart
 
 
-def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
+def gather(
+    run: Run, agents: Mapping[str, AgentProxy], kept: Mapping[str, KeptExceptions]
+) -> dict[str, list[ToolSetting]]:
     """Ask the hosts that `run` is connected to, and return the settings of their installed programs, by host name.
 
     `agents` has the proxy variables of the running Mesos agents, by host name. These variables are added to the result.
@@ -57,7 +63,7 @@ def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSet
     )
 
     settings = {
-        host.name: parse_tool_settings(run.cluster, host, answers[host.name])
+        host.name: parse_tool_settings(run.cluster, host, answers[host.name], kept.get(host.name))
         for host in run.hosts
         if host.name in answers
     }
@@ -78,7 +84,9 @@ def build_program() -> str:
     return "".join(part.removeprefix("\n") for part in parts)
 
 
-def parse_tool_settings(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
+def parse_tool_settings(
+    cluster: Cluster, host: Host, answer: PrintedValues, kept: KeptExceptions | None = None
+) -> list[ToolSetting]:
     """Return a host's settings, each with its declared value. `answer` has the lines that the script printed there."""
     # The proxy settings in mesosctl's own files on the host.
     files = proxy_facts.read(answer)
@@ -88,7 +96,8 @@ def parse_tool_settings(cluster: Cluster, host: Host, answer: PrintedValues) -> 
     for tool, reader in _list_readers():
         if reader.is_always_installed or reader.name in installed:
             declared = reader.list_declared(cluster, files) if tool.is_configured_on(cluster, host) else {}
-            settings += _compare_settings(cluster, files, reader, _parse_present_settings(reader, answer), declared)
+            present, exceptions = _parse_present_settings(reader, answer), (kept or {}).get(reader.name, ())
+            settings += _compare_settings(cluster, files, reader, present, declared, kept=exceptions)
     return settings
 
 
@@ -115,6 +124,8 @@ def _compare_settings(
     reader: SettingsReader,
     present: Mapping[str, str],
     declared: Mapping[str, str],
+    *,
+    kept: Collection[str],
 ) -> Iterator[ToolSetting]:
     """Yield each setting of one program that is declared or present. The declared settings come first."""
     keys = [key for key, value in (*declared.items(), *present.items()) if value]
@@ -124,9 +135,21 @@ def _compare_settings(
         expected = _normalize_value(declared.get(key, ""), is_unordered=is_unordered)
 
         waits = False
-        if value != expected and reader.waits_for_restart:
-            waits = reader.waits_for_restart(cluster, files, key, value, expected)
+        comparable = _drop_kept_entries(key, value, expected, kept)
+        if comparable == expected:
+            expected = value
+        elif reader.waits_for_restart:
+            waits = reader.waits_for_restart(cluster, files, key, comparable, expected)
         yield ToolSetting(tool=reader.name, key=key, value=value, declared=expected, waits_for_restart=waits)
+
+
+def _drop_kept_entries(key: str, value: str, expected: str, kept: Collection[str]) -> str:
+    """Return a list of exceptions in the order of `expected`, without the host's own. Other values are unchanged."""
+    if not kept or key not in _LIST_SEPARATORS:
+        return value
+    present, required = (dict.fromkeys(text.replace(",", " ").split()) for text in (value, expected))
+    surplus = [entry for entry in present if entry not in required and entry.lower() not in kept]
+    return _LIST_SEPARATORS[key].join([*(entry for entry in required if entry in present), *surplus])
 
 
 def _normalize_value(value: str, *, is_unordered: bool) -> str:

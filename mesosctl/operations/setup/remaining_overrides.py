@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
-from mesosctl.inspection.proxy import proxy_overrides
+from mesosctl.facts import Facts
+from mesosctl.facts import proxy_overrides as override_facts
+from mesosctl.inspection.proxy import proxy_exceptions, proxy_overrides
 from mesosctl.inspection.proxy.proxy_overrides import Finding, Fixer
+from mesosctl.model import Host
 from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
+from mesosctl.support.text import host_list
+from mesosctl.tasks.proxy_overrides import edits
 
 FindingsByHost = Mapping[str, Sequence[Finding]]
 
@@ -23,9 +29,13 @@ def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHos
 
     hosts = proxy_gate.list_reached_hosts(context)
     found: dict[str, list[Finding]] = {}
+    facts = dict(context.facts)
     if ask_hosts:
         with context.on(*hosts).open_run() as run:
-            found = proxy_overrides.gather_findings(run)
+            for host, answer in proxy_overrides.gather_answers(run):
+                found[host.name] = proxy_overrides.parse_findings(context.cluster, host, answer)
+                # The facts lack these files if they were gathered before the inventory got its first proxy.
+                facts[host.name] = replace(facts[host.name], proxy_overrides=override_facts.read(answer))
     else:
         for host in hosts:
             files = context.facts[host.name].proxy_overrides.files
@@ -39,7 +49,48 @@ def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHos
     overrides = {name: [finding.override for finding in findings] for name, findings in remaining.items()}
     for names, override in proxy_gate.group_by_finding(overrides):
         proxy_gate.warn_of_finding(context, names, override)
+
+    # A routine `bootstrap` does not repeat these warnings.
+    switching = {host.name for group in proxy_gate.find_previous_proxies(context).values() for host in group}
+    switching |= context.survey.may_disable_overrides
+    affected = [host for host in hosts if host.name in switching or not context.facts[host.name].enabled]
+    _warn_of_kept_exceptions(context, affected, facts)
+    _warn_of_lost_exceptions(context, affected, facts)
     return remaining
+
+
+def _warn_of_kept_exceptions(context: ClusterReader, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> None:
+    """Print the warnings about the hosts' own exceptions that will still apply after the run's edits."""
+    warnings = {}
+    for host in hosts:
+        may_disable = host.name in context.survey.may_disable_overrides
+        edited_files = [
+            replace(file, text=edits.plan_edit(context.cluster, host, file, may_disable=may_disable).text)
+            for file in facts[host.name].proxy_overrides.files
+        ]
+        warnings[host.name] = list(proxy_exceptions.find_warnings(context.cluster, host, edited_files))
+    for names, warning in proxy_gate.group_by_finding(warnings):
+        proxy_gate.warn_of_finding(context, names, warning)
+
+
+def _warn_of_lost_exceptions(context: ClusterReader, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> None:
+    """Print one warning for all hosts, so that a single line in the inventory keeps all their entries."""
+    names: list[str] = []
+    paths: set[str] = set()
+    entries: set[str] = set()
+    for host in hosts:
+        if lost := proxy_exceptions.find_lost_entries(context.cluster, host, facts[host.name]):
+            names.append(host.name)
+            paths.update(lost)
+            entries.update(*lost.values())
+
+    if names:
+        context.events.warn(
+            f"warning: {host_list(names, 60)}: {', '.join(sorted(entries))} will go through the proxy, because the "
+            f"inventory's no_proxy overrides the one in {', '.join(sorted(paths))}\n"
+            "  → to keep the direct route, set this in the inventory: "
+            + proxy_exceptions.format_inventory_line(context.cluster, sorted(entries))
+        )
 
 
 def check_after_run(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> None:

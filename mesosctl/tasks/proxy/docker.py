@@ -185,7 +185,7 @@ def _find_excuse(cluster: Cluster, target: str) -> str:
     It is acceptable for a node, because Docker's restart may have been postponed after the node joined.
     """
     is_node = target in no_proxy.nodes_for_docker(cluster)
-    return "it learns of new nodes at its next restart" if is_node else ""
+    return "it was started without this node in its NO_PROXY" if is_node else ""
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:

@@ -22,6 +22,7 @@ from mesosctl.tasks.proxy.tool import (
     excuse_networks,
     list_shown_urls,
 )
+from mesosctl.tasks.proxy_overrides import former_profile
 from mesosctl.templates import render
 
 PROFILE = "/etc/profile.d/proxy.sh"
@@ -29,11 +30,16 @@ PROFILE = "/etc/profile.d/proxy.sh"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of the file that exports the variables: written, or removed if shells get no proxy."""
+    profile = _build_profile(cluster, host)
+    return [*former_profile.resources(cluster, profile, facts), profile]
+
+
+def _build_profile(cluster: Cluster, host: Host) -> File | FileReverted:
     if cluster.proxy.configured and cluster.proxy.tools.profile:
-        return [File(path=PROFILE, content=_render_profile(cluster))]
+        return File(path=PROFILE, content=_render_profile(cluster))
 
     # An agent that has no file of its own reads this one when it starts (see `agent_environment.py`).
-    return [FileReverted(path=PROFILE, notify=(runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ())]
+    return FileReverted(path=PROFILE, notify=(runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ())
 
 
 @once_per_cluster

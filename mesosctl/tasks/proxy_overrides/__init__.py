@@ -3,8 +3,10 @@
     syntax.py, shell_syntax.py   find the settings in a file's text
     kinds.py                     says for each kind of file how it is parsed, and what happens to its settings
     edits.py                     computes the new text
+    bypass_lists.py              adds the cluster's entries to an older no_proxy
     commands.py, commands.sh     write that text, and the note with which the edit is undone
     former_drop_in.py            saves the rest of a Docker drop-in that has the name of ours
+    former_profile.py            does the same for /etc/profile.d/proxy.sh
 
 This is not a part of `proxy/`, because `docker/` edits daemon.json too and must know what happens to that file.
 """

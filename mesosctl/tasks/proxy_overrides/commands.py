@@ -64,7 +64,9 @@ def _build_command(edit: FileEdit, facts: Facts) -> Command:
     file, preamble = edit.file, _build_preamble(edit)
     location = edits.format_location(file.path, (change.line for change in edit.changes))
     action = edit.changes[-1].action if edit.changes else "forget the older proxy in"
-    restarts_docker = edit.changes and any(KINDS[kind].switch == "docker" for kind in file.kinds)
+    # An update follows mesosctl's own drop-in, which decides whether the new entries are worth a restart.
+    is_update = all(change.action is edits.Action.UPDATE for change in edit.changes)
+    restarts_docker = not is_update and any(KINDS[kind].switch == "docker" for kind in file.kinds)
     reloads_systemd = "systemd" in file.kinds and facts.init == "systemd"
 
     return Command(

@@ -17,8 +17,9 @@ from mesosctl.facts.proxy_overrides import Access, CandidateFile, EditNote, Repl
 from mesosctl.model import Cluster, Host, Proxy
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import proxy_url
+from mesosctl.tasks.proxy_overrides import bypass_lists
 from mesosctl.tasks.proxy_overrides.kinds import KINDS
-from mesosctl.tasks.proxy_overrides.syntax import Remedy, Setting
+from mesosctl.tasks.proxy_overrides.syntax import BYPASS_LIST, Remedy, Setting
 
 _SUFFIX = "-disabled-by-mesosctl"
 _COMMENT = "# disabled by mesosctl: "
@@ -30,6 +31,8 @@ class Action(StrEnum):
 
     DISABLE = "disable the older proxy in"
     REPLACE = "put the new proxy into"
+    EXTEND = "add the cluster's entries to no_proxy in"
+    UPDATE = "update the cluster's entries of no_proxy in"
     RESTORE = "restore the older proxy in"
 
 
@@ -72,7 +75,7 @@ class Override:
 
 def find_overrides(cluster: Cluster, host: Host, file: CandidateFile) -> Iterator[Override]:
     """Yield the settings in a file that give a managed tool another proxy than the inventory's."""
-    if not _is_managed(cluster, host, file):
+    if not is_managed(cluster, host, file):
         return
 
     noted = _match_noted_values(file)
@@ -80,7 +83,7 @@ def find_overrides(cluster: Cluster, host: Host, file: CandidateFile) -> Iterato
         declared = get_declared_value(cluster.proxy, setting.subject)
         is_unset = setting.remedy is Remedy.EMPTY and not setting.value
         if declared and not is_unset and not is_same_address(setting.value, declared):
-            line = _find_line(file.text, setting.key_span[0])
+            line = find_line(file.text, setting.key_span[0])
             yield Override(setting=setting, line=line, declared=declared, is_ours=setting in noted)
 
 
@@ -100,7 +103,7 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
 
     Without `may_disable`, only the values that mesosctl has already overwritten follow the inventory.
     """
-    if not _is_managed(cluster, host, file):
+    if not is_managed(cluster, host, file):
         return plan_restoration(cluster, file)
     if explain_obstacle(cluster, file):
         return FileEdit(file=file, changes=(), note=file.note)
@@ -108,8 +111,18 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
     changes = []
     values = _match_noted_values(file)
     for setting in list(values):
-        if not get_declared_value(cluster.proxy, setting.subject):
+        if setting.subject != BYPASS_LIST and not get_declared_value(cluster.proxy, setting.subject):
             changes.append(_restore_value(file, setting, values.pop(setting)))
+
+    for setting in bypass_lists.find_lists(file):
+        key, present = _read_assignment(file, setting)
+        is_ours = setting in values
+        original = values[setting].original if is_ours else present
+        extended = bypass_lists.extend_list(cluster, file, original) if may_disable or is_ours else present
+        if extended != present:
+            action, line = Action.UPDATE if is_ours else Action.EXTEND, find_line(file.text, setting.key_span[0])
+            changes.append(Change(action=action, line=line, span=setting.value_span, text=extended))
+            values[setting] = ReplacedValue(key=key, line=line, original=original, written=extended)
 
     for override in find_overrides(cluster, host, file):
         if not (may_disable or override.is_ours):
@@ -127,14 +140,22 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
 
 def plan_restoration(cluster: Cluster, file: CandidateFile) -> FileEdit:
     """Return the edit that undoes mesosctl's edits. A file that has been left to another owner only loses its note."""
-    if file.path in cluster.unmanaged_files or file.access is Access.FOREIGN:
+    # The copy of a replaced file has markers too, but is deleted instead.
+    is_copy = file.path.endswith(("/proxy-former.sh", "/http-proxy-former.conf"))
+    if is_copy or file.path in cluster.unmanaged_files or file.access is Access.FOREIGN:
         return FileEdit(file=file, changes=(), note=None)
 
     changes = [_restore_value(file, setting, value) for setting, value in _match_noted_values(file).items()]
     for marker in _MARKER.finditer(file.text):
-        line = _find_line(file.text, marker.start())
+        line = find_line(file.text, marker.start())
         changes.append(Change(action=Action.RESTORE, line=line, span=marker.span(), text=""))
     return FileEdit(file=file, changes=tuple(changes), note=None)
+
+
+def read_original_text(file: CandidateFile) -> str:
+    """Return a file's text with the values that mesosctl has overwritten."""
+    changes = tuple(_restore_value(file, setting, value) for setting, value in _match_noted_values(file).items())
+    return FileEdit(file=file, changes=changes, note=None).text
 
 
 def disable_all(file: CandidateFile) -> str:
@@ -163,7 +184,7 @@ def format_location(path: str, lines: Iterable[int]) -> str:
     return f"{path}:{','.join(map(str, sorted(set(lines))))}".rstrip(":")
 
 
-def _is_managed(cluster: Cluster, host: Host, file: CandidateFile) -> bool:
+def is_managed(cluster: Cluster, host: Host, file: CandidateFile) -> bool:
     # Another start-up file may source mesosctl's own.
     return file.path not in OUR_FILES and KINDS[file.kinds[0]].switch in list_searched_tools(cluster, host)
 
@@ -189,7 +210,7 @@ def _disable_setting(file: CandidateFile, override: Override) -> Change:
 
 
 def _restore_value(file: CandidateFile, setting: Setting, value: ReplacedValue) -> Change:
-    line = _find_line(file.text, setting.key_span[0])
+    line = find_line(file.text, setting.key_span[0])
     return Change(action=Action.RESTORE, line=line, span=setting.value_span, text=value.original)
 
 
@@ -202,7 +223,7 @@ def _match_noted_values(file: CandidateFile) -> dict[Setting, ReplacedValue]:
     matched: dict[Setting, ReplacedValue] = {}
     for value in file.note.values:
         distances = {
-            setting: abs(_find_line(file.text, setting.key_span[0]) - value.line)
+            setting: abs(find_line(file.text, setting.key_span[0]) - value.line)
             for setting in settings
             if setting not in matched and _read_assignment(file, setting) == (value.key, value.written)
         }
@@ -216,5 +237,5 @@ def _read_assignment(file: CandidateFile, setting: Setting) -> tuple[str, str]:
     return file.text[slice(*setting.key_span)], file.text[slice(*setting.value_span)]
 
 
-def _find_line(text: str, offset: int) -> int:
+def find_line(text: str, offset: int) -> int:
     return text.count("\n", 0, offset) + 1

@@ -35,6 +35,7 @@ KINDS = {
     "environment": FileKind("profile", "SSH commands", syntax.find_in_environment),
     "systemd": FileKind("profile", "systemd's units", syntax.find_in_systemd),
     "shell-login": FileKind("profile", "login shells", shell_syntax.find_in_login_shell),
+    "shell-early": FileKind("profile", "login shells", lambda text: ()),
     # bash also reads a bashrc for SSH commands, which do not read /etc/profile.d.
     "shell-rc": FileKind("profile", "shells", partial(shell_syntax.find_in_shell, remedy=Remedy.REPLACE)),
     "docker-unit": FileKind("docker", "Docker", syntax.find_in_docker_unit),

@@ -1,7 +1,7 @@
 """Finds the proxy settings in the configuration files of apt, dnf, git, wget, curl, systemd and Docker.
 
-The tools can print their settings, but not the positions that an edit needs. Each function yields only the settings
-that win over mesosctl's, and none for a single destination.
+The tools can print their settings, but not the positions that an edit needs. Each `find_in_` function yields only
+the settings that win over mesosctl's, and none for a single destination.
 """
 
 from __future__ import annotations
@@ -14,7 +14,9 @@ from enum import Enum, auto
 
 from mesosctl.support.frozen import frozen
 
-VARIABLE = r"(?:https?|ftp)_proxy|(?:HTTPS?|FTP)_PROXY"
+VARIABLE = r"(?:https?|ftp|no)_proxy|(?:HTTPS?|FTP|NO)_PROXY"
+BYPASS_LIST = "no"
+"""The `Setting.subject` of a list such as no_proxy."""
 JSON_PROXIES = re.compile(r'"proxies"\s*:\s*\{(?:"(?:[^"\\]|\\.)*"|[^"{}])*\}')
 
 _END_OF_OUR_BLOCK = "# END mesosctl proxy\n"
@@ -44,7 +46,7 @@ class Setting:
     """One assignment in a file. The spans are offsets into the file's text."""
 
     subject: str
-    """What it sets: the proxy for `http`, `https`, `ftp` or `any` scheme, or the `username` or `password` there."""
+    """What it sets: the proxy for `http`, `https`, `ftp` or `any` scheme, its `username` or `password`, or `no`."""
     value: str = field(repr=False)
     """The value as the tool understands it."""
     key_span: tuple[int, int]
@@ -76,7 +78,29 @@ def find_end_of_our_block(text: str) -> int:
 
 
 def find_in_apt(text: str, *, follows_ours: bool = True) -> Iterator[Setting]:
-    """Yield the settings in both of apt's notations: `A::B "value";` and `A { B "value"; };`."""
+    for name, key_word, value_word in _list_apt_entries(text):
+        if key := _APT_KEY.fullmatch(name):
+            for_one_program, scheme, runs_script = key.groups()
+            value = value_word[0].strip('"')
+            if value if runs_script else (follows_ours or for_one_program):
+                yield Setting(
+                    subject=scheme,
+                    value=value,
+                    key_span=key_word.span(),
+                    value_span=value_word.span(),
+                    remedy=Remedy.RENAME,
+                )
+
+
+def list_apt_exceptions(text: str) -> Iterator[str]:
+    """Yield the servers that have a proxy setting of their own, which may be `DIRECT`."""
+    for name, _, _ in _list_apt_entries(text):
+        if key := re.fullmatch(r"acquire::(?:https?|ftp)::proxy::(.+)", name):
+            yield key[1]
+
+
+def _list_apt_entries(text: str) -> Iterator[tuple[str, re.Match[str], re.Match[str]]]:
+    """Yield the full name in lower case, the key and the value of each `A::B "value";` and `A { B "value"; };`."""
     scopes: list[str] = []
     words: list[re.Match[str]] = []
     for token in _APT_TOKEN.finditer(text):
@@ -86,17 +110,8 @@ def find_in_apt(text: str, *, follows_ours: bool = True) -> Iterator[Setting]:
             words.append(token)
             continue
 
-        if len(words) == 2 and (key := _APT_KEY.fullmatch("::".join([*scopes, words[0][0]]).lower())):
-            for_one_program, scheme, runs_script = key.groups()
-            value = words[1][0].strip('"')
-            if value if runs_script else (follows_ours or for_one_program):
-                yield Setting(
-                    subject=scheme,
-                    value=value,
-                    key_span=words[0].span(),
-                    value_span=words[1].span(),
-                    remedy=Remedy.RENAME,
-                )
+        if len(words) == 2:
+            yield "::".join([*scopes, words[0][0]]).lower(), words[0], words[1]
 
         if token[0] == "{":
             scopes.append(words[0][0] if words else "")
@@ -150,13 +165,16 @@ def find_in_wget(text: str) -> Iterator[Setting]:
 
 
 def find_in_curl(text: str) -> Iterator[Setting]:
-    for match in re.finditer(r'(?m)^[ \t]*(?P<key>(?:--)?proxy|-x)[ \t=:]+(?P<value>"[^"\n]*"|\S+)', text):
-        yield replace(_make_setting(match, "any", Remedy.REPLACE), template='"{}"')
+    for match in re.finditer(r'(?m)^[ \t]*(?P<key>(?:--)?(?:no)?proxy|-x)[ \t=:]+(?P<value>"[^"\n]*"|\S+)', text):
+        subject = BYPASS_LIST if match["key"].endswith("noproxy") else "any"
+        yield replace(_make_setting(match, subject, Remedy.REPLACE), template='"{}"')
 
 
 def find_in_environment(text: str) -> Iterator[Setting]:
     """Yield the variables in /etc/environment."""
-    for match in re.finditer(rf"""(?m)^[ \t]*(?:export +)?(?P<key>{VARIABLE})=["']?(?P<value>[^\s"']+)""", text):
+    for match in re.finditer(
+        rf"""(?m)^[ \t]*(?:export +)?(?P<key>{VARIABLE})=["']?(?P<value>(?:, +(?=[\w.*])|[^\s"'])+)""", text
+    ):
         yield _make_setting(match, extract_scheme(match["key"]), Remedy.REPLACE)
 
 
@@ -176,9 +194,11 @@ def find_in_systemd(text: str) -> Iterator[Setting]:
 
 
 def find_dockerd_options(text: str) -> Iterator[Setting]:
-    """Yield dockerd's `--http-proxy` and `--https-proxy`, which win over its variables unless they are empty."""
+    """Yield dockerd's options such as `--http-proxy`, which win over its variables unless they are empty."""
     value = r"""(?:"[^\s"]+"|'[^\s']+'|[^\s"'\\]*)"""
-    for match in re.finditer(rf"(?m)^[ \t]*[#;].*|(?P<key>--https?-proxy)(?P<value>(?:=|(?:\s|\\\n)+){value})", text):
+    for match in re.finditer(
+        rf"(?m)^[ \t]*[#;].*|(?P<key>--(?:https?|no)-proxy)(?P<value>(?:=|(?:\s|\\\n)+){value})", text
+    ):
         if match["key"]:
             setting = _make_setting(match, extract_scheme(match["key"]), Remedy.EMPTY)
             yield replace(setting, value=setting.value.lstrip("= \t\n\\\"'"), template="={}")
@@ -192,7 +212,7 @@ def find_in_docker_unit(text: str) -> Iterator[Setting]:
 def find_in_docker_environment(text: str) -> Iterator[Setting]:
     """Yield the settings in an `EnvironmentFile=`, which wins over every drop-in. systemd ignores `export` lines."""
     start = text.find(_END_OF_OUR_BLOCK)
-    for match in re.finditer(rf"(?m)^[ \t]*(?P<key>{VARIABLE})[ \t]*=[ \t]*(?P<value>\S*)", text):
+    for match in re.finditer(rf"(?m)^[ \t]*(?P<key>{VARIABLE})[ \t]*=[ \t]*(?P<value>(?:, +|\S)*)", text):
         if match.start() > start:
             yield _make_setting(match, extract_scheme(match["key"]), Remedy.RENAME)
     yield from find_dockerd_options(text)
@@ -205,7 +225,7 @@ def find_in_daemon_json(text: str) -> Iterator[Setting]:
     except ValueError:
         return
 
-    member = re.compile(r'"(?P<key>https?-proxy)"\s*:\s*"(?P<value>(?:[^"\\]|\\.)*)"')
+    member = re.compile(r'"(?P<key>(?:https?|no)-proxy)"\s*:\s*"(?P<value>(?:[^"\\]|\\.)*)"')
     if proxies := JSON_PROXIES.search(text):
         for match in member.finditer(text, *proxies.span()):
             setting = _make_setting(match, extract_scheme(match["key"]), Remedy.EMPTY)

@@ -11,7 +11,7 @@ from mesosctl.engine.scripts import TELL
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts import proxy_overrides as override_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.proxy import proxy_overrides
+from mesosctl.inspection.proxy import proxy_exceptions, proxy_overrides, proxy_settings
 from mesosctl.inspection.proxy.proxy_overrides import Fixer
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.proxy import ProxyTools
@@ -20,8 +20,9 @@ from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File
+from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.docker import registries
-from mesosctl.tasks.proxy import maven_settings
+from mesosctl.tasks.proxy import maven_settings, shells
 from mesosctl.tasks.proxy_overrides import commands, former_drop_in
 
 OLD = "http://joe:s3@c/ret@old:3000/"
@@ -98,6 +99,8 @@ PLACEHOLDERS = {
     "<#>": ("", "# disabled by mesosctl: "),
     "<new>": (OLD, NEW),
     "<new%>": (OLD, NEW.replace("%", "%%")),
+    "<+>": ("", f",{no_proxy.format_for_environment(CLUSTER)}"),
+    "<+docker>": ("", f",{no_proxy.format_for_docker(CLUSTER)}"),
     "<empty>": (OLD, ""),
 }
 """What each placeholder stands for before and after the edit."""
@@ -113,16 +116,19 @@ PLACEHOLDERS = {
         ("/root/.gitconfig", '[http] proxy<-> = "OLD" ; why\n[http "https://a/"]\n\tproxy = OLD\n'),
         ("/etc/gitconfig", f"[core]\ngitProxy<-> = old\ngitProxy = x for a\n{END}[http]\nproxy<-> =\n"),
         ("/root/.wgetrc", f"<#>proxy_password = s3\nhttp_proxy = OLD\n{END}<#>http_proxy = OLD\n<#>use_proxy=off"),
-        ("/root/.curlrc", 'silent\nproxy = "<new>"\nnoproxy = a\n'),
-        ("/etc/environment", 'PATH="/bin"\nhttp_proxy="<new>"\nexport HTTPS_PROXY=<new> # why\nno_proxy=a\n\n'),
+        ("/root/.curlrc", 'silent\nproxy = "<new>"\nnoproxy = a<+>\n'),
+        ("/etc/environment", 'PATH="/bin"\nhttp_proxy="<new>"\nexport HTTPS_PROXY=<new> # why\nno_proxy="a, b<+>"\n\n'),
         ("/etc/systemd/system.conf", '[Manager]\nDefaultEnvironment=A=1 "http_proxy=<new%>"\n'),
         ("/etc/profile", "http_proxy=OLD\nfor i in /etc/profile.d/*; do :; done\nexport A=1 http_proxy<_>='OLD' B=2"),
-        ("/etc/profile.d/zz.sh", "P=OLD\nif true; then export {http,https}_proxy<_>=$P; fi # it's old\n"),
+        (
+            "/etc/profile.d/zz.sh",
+            "P=OLD\nif true; then export {http,https}_proxy<_>=$P; fi # it's old\nno_proxy='a<+>'",
+        ),
         ("/root/.bashrc", 'f() { :; }\ncase $- in *i*) HTTPS_PROXY="<new>"; export HTTPS_PROXY ;; esac\n'),
-        (f"{UNIT}.d/proxy.conf", '[Service]\nEnvironment="A=1" \\\n "HTTPS_PROXY<_>=OLD" NO_PROXY=a\n'),
+        (f"{UNIT}.d/proxy.conf", '[Service]\nEnvironment="A=1" \\\n "HTTPS_PROXY<_>=OLD" NO_PROXY=a<+docker>\n'),
         (UNIT, "[Service]\nEnvironment=HTTP_PROXY=OLD\nExecStart=/bin/dockerd --http-proxy=<empty> -D\n"),
         ("/etc/default/docker", 'HTTP_PROXY<_>=OLD\nexport HTTP_PROXY=OLD\nOPTS="-D --https-proxy=<empty>"\n'),
-        (DAEMON_JSON, '{"debug": true, "proxies": {"https-proxy": "<empty>", "no-proxy": "a"}}'),
+        (DAEMON_JSON, '{"debug": true, "proxies": {"https-proxy": "<empty>", "no-proxy": "a<+docker>"}}'),
     ],
 )
 def test_only_the_assignment_changes_and_is_restored(tree, path, template):
@@ -269,6 +275,72 @@ def test_other_settings_in_a_drop_in_with_our_name_stay_in_effect():
     [copy] = list_copies("DOCKER_TMPDIR=/srv")
     assert copy.path < ours.path
     assert ("DOCKER_TMPDIR=/srv" in copy.content, "HTTP_PROXY=" in copy.content) == (True, False)
+
+
+def list_warnings(tree, cluster=CLUSTER):
+    return list(proxy_exceptions.find_warnings(cluster, HOST, tree.gather().proxy_overrides.files))
+
+
+def with_nodes(count):
+    nodes = (replace(HOST, name=f"node{number}", address=f"127.0.1.{number}") for number in range(count))
+    return replace(CLUSTER, hosts=(HOST, *nodes))
+
+
+def test_an_older_no_proxy_only_warns_until_proxy_set_and_then_follows_the_nodes_without_a_restart(tree):
+    file = tree.write(f"{UNIT}.d/proxy.conf", "Environment=NO_PROXY=registry\n")
+    assert (tree.plan(may_disable=False), tree.find()) == ([], [])
+    assert "proxy.conf:1 overrides no_proxy for Docker" in list_warnings(tree)[0].message
+    assert [command.notify for command in tree.plan()] == [("docker",)]
+    tree.apply()
+    assert list_warnings(tree) == []
+
+    [update] = tree.plan(with_nodes(1), may_disable=False)
+    tree.run([update])
+    assert (update.notify, "127.0.1.0" in file.read_text()) == ((), True)
+    tree.apply(may_disable=False)
+    assert "127.0.1.0" not in file.read_text()
+
+
+def test_what_etc_environment_cannot_get_is_a_warning(tree):
+    file = tree.write("/etc/environment", f"no_proxy=a\nftp_proxy={OLD}\n")
+    tree.apply(with_nodes(100))
+    assert len(file.read_text().splitlines()[0]) < 1024
+    too_long, ftp = list_warnings(tree, with_nodes(100))
+    assert "too long" in too_long.fix
+    assert ftp.message.startswith("/etc/environment:2 keeps an older proxy for ftp")
+
+
+def test_entries_that_would_be_lost_are_found(tree):
+    tree.write("/etc/environment", 'no_proxy="localhost, *.cs.test"\n# no_proxy=gone\n')
+    tree.write(shells.PROFILE, "export no_proxy=$no_proxy,10.0.0.0/8,mirror:80\n")
+    tree.write("/etc/profile.d/zz.sh", "export no_proxy=kept\n")
+    lost = proxy_exceptions.find_lost_entries(CLUSTER, HOST, tree.gather())
+    assert lost == {"/etc/environment": [".cs.test"], shells.PROFILE: ["10.0.0.0/8", "mirror"]}
+
+
+@pytest.mark.parametrize(("extra", "passes"), [("mirror", True), ("mirror stale", False)])
+def test_proxy_show_accepts_only_the_hosts_own_exceptions(tree, extra, passes):
+    tree.write("/etc/apt/apt.conf.d/50own", 'Acquire::http { Proxy::mirror "DIRECT"; };')
+    kept = proxy_exceptions.list_kept_entries(CLUSTER, HOST, tree.gather().proxy_overrides.files)
+    answer = PrintedValues("-")
+    answer.add_line("- tool apt")
+    answer.add_line(f"- setting apt DIRECT {extra} {' '.join(no_proxy.list_for_apt(CLUSTER, ()))}")
+    settings = proxy_settings.parse_tool_settings(CLUSTER, HOST, answer, kept)
+    assert [setting.as_declared for setting in settings if setting.key == "DIRECT"] == [passes]
+
+
+def test_other_lines_of_a_profile_with_our_name_stay_in_effect(tree):
+    tree.write(shells.PROFILE, f"# why\nhttp_proxy={OLD}; export http_proxy\n")
+    [ours] = shells.resources(CLUSTER, HOST, tree.gather())
+
+    tree.write(shells.PROFILE, f"export http_proxy={OLD} LICENSE=1\n").chmod(0o640)
+    copy, _ = shells.resources(CLUSTER, HOST, tree.gather())
+    printed = []
+    run_shell(f'http_proxy=unchanged\n{copy.content}echo "$LICENSE $http_proxy"', printed.append)
+    assert (printed, copy.mode, copy.path < ours.path) == (["1 unchanged"], "0640", True)
+
+    tree.write(copy.path, copy.content)
+    assert commands.list_edits(NO_PROXY, HOST, tree.gather()) == []
 
 
 def test_maven_settings_in_gbk_are_searched_and_merged(tree):

@@ -222,7 +222,7 @@ class TestRead:
         assert found["docker", "http://example.com/"].via == "proxy.corp:3128"
         assert found["docker", "http://10.7.7.7/"].way is Way.DIRECT
         assert not found["docker", "http://m1/"].wrong
-        assert "at its next restart" in found["docker", "http://m1/"].excuse
+        assert "started without this node" in found["docker", "http://m1/"].excuse
 
     def test_a_docker_that_does_not_run_says_nothing(self) -> None:
         assert self.routes("a1", "tool docker")["docker", "http://m1/"].way is Way.UNKNOWN
