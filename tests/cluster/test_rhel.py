@@ -248,7 +248,7 @@ def test_verify_finds_what_is_broken(cluster: Cluster) -> None:
 
 def test_variables_of_an_administrators_unit(cluster: Cluster) -> None:
     """Docker's own unit reads no /etc/sysconfig; where an administrator's does, what it says wins."""
-    write(cluster, SYSCONFIG, 'HTTP_PROXY="http://old.example:1"\n')
+    write(cluster, SYSCONFIG, 'HTTP_PROXY="http://127.0.0.1:1"\n')
     write(cluster, OWN_UNIT, f"[Service]\nEnvironmentFile=-{SYSCONFIG}\n")
     cluster.sh("h1", "systemctl daemon-reload; systemctl restart docker")
     asked = ("-k", "test_docker_proxy or test_password_is_kept")
@@ -291,7 +291,7 @@ def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
 
     cluster.mesosctl("proxy", "unset", "--yes")
     assert "proxy" not in cluster.sh("h1", f"cat {DNF} {DOCKER}")
-    assert cluster.sh("h1", f"cat {SYSCONFIG}; stat -c %a {SYSCONFIG}") == 'HTTP_PROXY="http://old.example:1"\n644\n'
+    assert cluster.sh("h1", f"cat {SYSCONFIG}; stat -c %a {SYSCONFIG}") == 'HTTP_PROXY="http://127.0.0.1:1"\n644\n'
     site.serve("direct", "rpms/docker")
     cluster.sh("h1", f"dnf -q --repofrompath=d,http://{site.outside}:{site.web_port}/direct/ --repoid=d makecache")
     assert site.way("/direct/") == "direct"

@@ -24,6 +24,7 @@ from mesosctl.operations import proxy_gate
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.operations.setup import remaining_overrides
+from mesosctl.operations.setup.restored_proxies import announce_restored_proxies
 from mesosctl.settings.formats import PROXY_ADDRESS, ProxyAddress
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Effect, Stage
@@ -137,6 +138,7 @@ class UnsetProxy(StepsOperation):
         self._offers_edit = offers_edit
 
     def preview(self, plan: Plan, context: ClusterReader) -> Plan:
+        announce_restored_proxies(context)
         plan = super().preview(plan, context)
         if not plan.pending and self._may_edit_inventory(context, plan.report):
             return replace(plan, pending=True, question="")  # only the offer is left

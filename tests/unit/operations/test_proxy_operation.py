@@ -9,7 +9,7 @@ import pytest
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
-from mesosctl.facts.proxy_overrides import CandidateFile, OverrideFacts
+from mesosctl.facts.proxy_overrides import CandidateFile, EditNote, OverrideFacts
 from mesosctl.inspection import package_sources
 from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.inventory.load import load_inventory
@@ -127,6 +127,21 @@ def test_older_settings_are_disabled_only_after_a_passed_test(cli, hosts, proxy,
     host.facts = replace(host.facts, enabled=enabled, proxy_overrides=OverrideFacts(files=(file,)))
 
     assert ("disable the older proxy in /etc/apt/apt.conf:1" in cli(f"{command} --dry-run", 2).out) == disables
+
+
+@pytest.mark.parametrize(("answer", "warns"), [("407 Basic", False), ("error refused", True)])
+def test_unset_names_the_proxy_that_comes_back(cli, hosts, proxy, answer, warns):
+    proxy.answer_of_previous = answer
+    text = 'Acquire::http::Proxy-disabled-by-mesosctl "http://bob:older-secret@previous:3128";'
+    note = EditNote(path="/etc/apt/apt.conf", kinds=("apt",), values=())
+    file = CandidateFile(path=note.path, kinds=note.kinds, text=text, note=note)
+    hosts["a1"].facts = replace(hosts["a1"].facts, proxy_overrides=OverrideFacts(files=(file,)))
+
+    printed = " ".join("".join(cli("proxy unset --dry-run", 2)).split())
+
+    assert "a1 will return to the older proxy http://previous:3128/" in printed
+    assert ("delete it from /etc/apt/apt.conf" in printed) is warns
+    assert "older-secret" not in printed
 
 
 def test_an_unchanged_proxy_is_not_tried(cli, hosts, proxy):
