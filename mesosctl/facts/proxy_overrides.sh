@@ -36,6 +36,7 @@ resolve_include() {
 
 # add_with_includes KIND PATH: also lists the files that it includes. Shells include so much that only lines which mention
 # a proxy are followed.
+# shellcheck disable=SC2094 # the file is only read
 add_with_includes() {
 	add_candidate "$1" "$2" || return 0
 	# $3 is git's section, and $4 is set after mesosctl's block.

@@ -176,6 +176,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = largest_volumes.add_to_problems(causes, volume_lines)
     warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += lost_volume_warnings.result()
+    warnings += proxy_causes.find_warnings(run.facts)
     warnings += docker_restarts.find_warnings(run.facts, status.troubled_apps)
     if why_proxy_untested:
         fix = "set that variable or create that file, and run doctor again"

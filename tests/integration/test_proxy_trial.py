@@ -14,9 +14,10 @@ from typing import Any
 import pytest
 
 from mesosctl.engine.scripts import TELL
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.proxy import ProxyTrial, TrialResult
-from mesosctl.inspection.proxy import proxy_answers, proxy_losses, proxy_trial
+from mesosctl.facts.proxy import ProxyFacts, ProxyTrial, TrialResult
+from mesosctl.inspection.proxy import proxy_answers, proxy_causes, proxy_losses, proxy_trial
 from mesosctl.inspection.proxy.proxy_trial import Destinations
 from mesosctl.model import Proxy, ProxyUrl, Secret
 from tests import company_proxy, proxies
@@ -348,6 +349,9 @@ def test_an_exception_with_another_proxy_is_a_warning(host: AptHost, company: Co
     trial = host.try_proxy(without_login(company.urls["open"]))
     assert trial.message.startswith(f"{file}:2 sends {host.index} to another proxy ({dead}), where it fails")
     assert (trial.result.is_failure, "remove that setting" in trial.fix) == (False, True)
+
+    facts = replace(make_typical_facts("debian"), proxy=ProxyFacts(trials=(trial,)))
+    assert [warning.text for warning in proxy_causes.find_warnings({"h1": facts})] == [trial.message]
 
 
 def test_apt_trusts_the_ca_of_a_proxy_that_speaks_tls(host: AptHost, squid: Squid) -> None:

@@ -79,9 +79,22 @@ def _report_broken_source(view: HostView, source: SourceResult, *, may_be_needed
     place = f" ({source.place})" if source.place else ""
     route = "" if _bypasses_proxy(view, source) else f" {_describe_route(view)}"
     message = f"{source.address}{place} cannot be downloaded{route}: {source.error}"
+    if dead := _find_dead_neighbour(view, source):
+        fix = f"apt gives up on all ports of a server once one fails, so repair or remove {dead.address} ({dead.place})"
+        return view.error(CHECK, message, fix) if may_be_needed else view.warning(CHECK, message, fix)
     if may_be_needed:
         return view.error(CHECK, message, _CHECK_ROUTE)
     return view.warning(CHECK, message, "mesosctl does not need it, but the host gets no updates from this source")
+
+
+def _find_dead_neighbour(view: HostView, source: SourceResult) -> SourceResult | None:
+    """Return the source on another port of the same server that has kept apt from trying `source`, or None."""
+    if source.error.startswith(("Could not resolve", "Unable to connect")):
+        for other in view.facts.sources.own:
+            is_neighbour = other.server != source.server and _extract_host_name(other) == _extract_host_name(source)
+            if is_neighbour and other.error.startswith(f"Could not connect to {other.server}"):
+                return other
+    return None
 
 
 def _report_unavailable_packages(view: HostView) -> Iterator[Problem]:
@@ -108,8 +121,12 @@ def _is_proxied(view: HostView) -> bool:
     return view.cluster.proxy.configured and view.cluster.proxy.tools.packages
 
 
+def _extract_host_name(source: SourceResult) -> str:
+    return re.sub(r":\d+$", "", source.server).strip("[]")
+
+
 def _bypasses_proxy(view: HostView, source: SourceResult) -> bool:
-    host_name = re.sub(r":\d+$", "", source.server).strip("[]")
+    host_name = _extract_host_name(source)
     kept = list_kept_entries(view.cluster, view.host, view.facts.proxy_overrides.files)
     has_exception = host_name.lower() in kept.get("apt", ())
     return has_exception or source.address.startswith(("file:", "copy:")) or no_proxy.covers(view.cluster, host_name)

@@ -50,6 +50,7 @@ ALLOW_ADVICE = (
     "ask the proxy's administrator whether it denies these hosts or that server; "
     "if the hosts reach the server directly, add it to no_proxy"
 )
+EXCEPTION_ADVICE = "mesosctl keeps exceptions for single servers; remove that setting to use the inventory's proxy"
 _UNKNOWN_NAME_STATUSES = ("404", "500", "502", "503", "504")
 """The statuses with which proxies report that they have accepted a request, but cannot find its server."""
 _NO_TUNNEL_STATUSES = {"400", "405", "501"}
@@ -116,7 +117,7 @@ def parse_trials(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
             trial = _report_undelivered(url, sources)
         trials.append(trial)
 
-    if trials and not trials[0].result.is_failure:
+    if trials and (trials[0].result is TrialResult.UNDELIVERED or not trials[0].result.is_failure):
         trials[0] = _add_diverted_sources(trials[0], all_sources, dict(answer.pairs("exception")))
     return trials
 
@@ -133,9 +134,8 @@ def _add_diverted_sources(trial: ProxyTrial, sources: Sequence[Download], places
     if not warnings:
         return trial
 
-    fix = "mesosctl keeps exceptions for single servers; remove that setting to use the inventory's proxy"
     message = "; ".join([*warnings.values(), trial.message.replace("the proxy", "the inventory's proxy", 1)])
-    return replace(trial, message=message, fix=f"{fix}; {trial.fix}" if trial.fix else fix)
+    return replace(trial, message=message, fix=f"{EXCEPTION_ADVICE}; {trial.fix}" if trial.fix else EXCEPTION_ADVICE)
 
 
 def parse_sources(answer: PrintedValues) -> list[Download]:

@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.engine.run import Run
+from mesosctl.facts import Facts
 from mesosctl.facts.proxy import TrialResult
 from mesosctl.inspection.proxy import proxy_processes
+from mesosctl.inspection.proxy.proxy_answers import EXCEPTION_ADVICE
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
-from mesosctl.problems import Problem, merge_problems
+from mesosctl.problems import Problem, Severity, merge_problems
 
 
 def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
@@ -24,6 +26,17 @@ def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
     if not run.cluster.proxy.configured:
         return []
     return merge_problems([*_find_unreachable_proxies(run), *_find_outdated_agents(run, agents)])
+
+
+def find_warnings(facts_by_host: Mapping[str, Facts]) -> list[Problem]:
+    """Return a warning for the hosts that send a package source to another proxy than the inventory's."""
+    title = "packages use another proxy"
+    return merge_problems(
+        Problem("proxy", (name,), trial.message, trial.fix, title=title, severity=Severity.WARNING)
+        for name, facts in facts_by_host.items()
+        for trial in facts.proxy.trials
+        if EXCEPTION_ADVICE in trial.fix and not trial.result.is_failure
+    )
 
 
 def _find_unreachable_proxies(run: Run) -> Iterator[Problem]:

@@ -12,7 +12,6 @@ from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.facts.proxy_overrides import CandidateFile, list_searched_tools
 from mesosctl.model import Cluster, Host
 from mesosctl.support.addresses import is_address
-from mesosctl.support.text import host_list
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy.tool import find_assignments
 from mesosctl.tasks.proxy_overrides import bypass_lists, edits, syntax
@@ -55,7 +54,8 @@ def _find_incomplete_list(cluster: Cluster, file: CandidateFile) -> Iterator[Pro
         if bypass_lists.extend_list(cluster, file, setting.value) == setting.value:
             obstacle = "the line would be too long for PAM"
         fix = f"mesosctl cannot add them, because {obstacle}" if obstacle else "`mesosctl proxy set` adds them"
-        message = f"{_locate(file, setting)} overrides no_proxy for {kind.readers}, and lacks {host_list(missing, 60)}"
+        shown = ", ".join(missing[:4]) + (f" and {len(missing) - 4} more" if missing[4:] else "")
+        message = f"{_locate(file, setting)} overrides no_proxy for {kind.readers}, and lacks {shown}"
         yield ProxyOverride(tool=kind.tool, path=file.path, message=message, fix=fix)
         return
 

@@ -95,7 +95,7 @@ TOOL = ProxyTool(
     switch="profile",
     title="login shells",
     resources=resources,
-    files_exposing_credentials="profile.d",
+    files_exposing_credentials="profile.d, /etc/environment (if it had a proxy)",
     readers=(
         SettingsReader(
             name="profile", position=10, script=_SHOW_SCRIPT, list_declared=list_variables, is_always_installed=True

@@ -11,6 +11,7 @@ from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.package_sources import SourceFacts, SourceResult
+from mesosctl.facts.proxy_overrides import CandidateFile, OverrideFacts
 from mesosctl.inspection.check.all_checks import run_all_checks
 from mesosctl.inspection.package_sources import build_variables, parse_answer
 from mesosctl.model import Cluster, DockerSettings, Host, Proxy, ProxyUrl, Role, Secret
@@ -51,6 +52,22 @@ def test_a_broken_source_is_an_error_only_if_it_may_be_needed(sources: SourceFac
 def test_a_disc_gets_one_warning_with_its_file_and_line() -> None:
     (result,) = judge(SourceFacts(own=(DISC, MIRROR)))
     assert (result.severity, result.text.split()[0]) == (Severity.WARNING, "/etc/apt/sources.list:1")
+
+
+def test_a_dead_port_is_blamed_for_the_other_sources_of_its_server() -> None:
+    dead = SourceResult(address="http://m:81", place="list:2", error="Could not connect to m:81 (127.0.0.1).")
+    results = judge(SourceFacts(own=(dead, SourceResult(address="http://m", error="Could not resolve 'm'"))))
+    assert [result.text.split()[0] for result in results if "remove http://m:81 (list:2)" in result.fix] == ["http://m"]
+
+
+def test_the_proxy_is_not_blamed_for_a_source_with_an_exception() -> None:
+    proxied = replace(CLUSTER, proxy=Proxy(http=ProxyUrl("http", "proxy", 8080)))
+    file = CandidateFile(
+        path="/etc/apt/apt.conf", kinds=("apt",), text='Acquire::http::Proxy::vendor.example "DIRECT";'
+    )
+    facts = replace(DEBIAN, sources=SourceFacts(own=(DEAD,)), proxy_overrides=OverrideFacts(files=(file,)))
+    texts = [result.text for result in run_all_checks(proxied, {HOST.name: facts}, {})]
+    assert f"{DEAD.address} cannot be downloaded: {DEAD.error}" in texts
 
 
 def test_a_kernel_whose_modules_are_gone_must_be_updated() -> None:
