@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from mesosctl.cli import questions
-from mesosctl.cli.screen import echo, screen
+from mesosctl.cli.screen import echo
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session
@@ -18,7 +18,7 @@ def trust_new_hosts(session: Session) -> None:
     If nobody can be asked, nothing is stored, and the logins to those hosts will fail. A changed key is never replaced,
     because that needs `hosts trust --replace`.
     """
-    if not questions.has_terminal() or screen.hidden_by:
+    if not questions.can_confirm():
         return
 
     # Importing Paramiko takes longer than many commands.

@@ -19,6 +19,11 @@ def has_terminal() -> bool:
     return sys.stdin.isatty()
 
 
+def can_confirm() -> bool:
+    """Return whether a person could read a plan and confirm it."""
+    return has_terminal() and not screen.hidden_by
+
+
 def is_attended() -> bool:
     """Return whether the command may ask a question that its caller does not expect, without stalling a script."""
     return keyboard.is_attended() and not screen.hidden_by

@@ -98,7 +98,7 @@ def _warn_of_missing_default_roles(hosts: Mapping[str, dict[str, Any]], reader: 
         if not _has_role(hosts, role) and not reader.has_value((LISTS[role],)):
             reader.report_at_path(
                 ("masters",),
-                f"no host has the role {role}: beside `hosts`, this list adds only the role master",
+                f"no host has the role {role}: in a file with `hosts`, this list adds only the role master",
                 involved=(("hosts", ANY),),
                 severity=Severity.WARNING,
                 expected=f"the list `{LISTS[role]}` too, which may be empty",

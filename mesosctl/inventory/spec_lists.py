@@ -98,7 +98,7 @@ def suggest_entry(variables: Mapping[str, str]) -> str:
 
 
 def _create_list_key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
-    doc += f" Beside `hosts`, this list only adds the role `{role.value}`."
+    doc += f" In a file with `hosts`, this list only adds the role `{role.value}`."
     return Key(LISTS[role], HostList(), doc, default=(), example=example, synonyms=synonyms)
 
 

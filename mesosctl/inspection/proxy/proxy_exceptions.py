@@ -78,7 +78,7 @@ def _locate(file: CandidateFile, setting: syntax.Setting) -> str:
 
 def find_lost_entries(cluster: Cluster, host: Host, facts: Facts) -> dict[str, list[str]]:
     """Return, by path, the entries that only an older no_proxy has, if mesosctl's list takes the place of that one."""
-    texts = {}
+    texts: dict[str, str] = {}
     if "docker" in list_searched_tools(cluster, host):
         texts |= {path: text for path, text in facts.proxy_files.docker.items() if "mesosctl" not in text}
     for file in facts.proxy_overrides.files:

@@ -1,7 +1,6 @@
 """The inventory that lists its hosts by role: what it means, and how it is edited."""
 
 from dataclasses import replace
-from pathlib import Path
 
 import jsonschema
 import pytest
@@ -12,8 +11,8 @@ from mesosctl.inventory import edit, proxy_edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
 from mesosctl.model import NoProxy, ProxyUrl, Role
+from tests.unit.inventory.inventory_texts import FILE, cluster_of, roles
 
-FILE = Path("inventory.yaml")
 FOUR_LINES = """\
 masters: [10.0.0.11, 10.0.0.12, 10.0.0.13]
 zookeepers: [10.0.0.11, 10.0.0.12, 10.0.0.13]
@@ -26,16 +25,6 @@ proxy: http://proxy.example.com:8080/
 def _folder(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
-
-
-def cluster_of(text):
-    loaded = read_bytes(text.encode(), FILE)
-    assert loaded.cluster, loaded.errors
-    return loaded.cluster
-
-
-def roles(text):
-    return {host.name: " ".join(sorted(host.roles)) for host in cluster_of(text).hosts}
 
 
 def test_four_lines_are_a_secured_cluster_without_a_warning():

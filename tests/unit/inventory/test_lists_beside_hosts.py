@@ -1,7 +1,5 @@
 """An inventory with both `hosts` and lists of roles: what it means, and how it is edited."""
 
-from pathlib import Path
-
 import jsonschema
 import pytest
 import yaml
@@ -10,9 +8,8 @@ from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
 from mesosctl.model.record import Member
-from tests.unit.inventory.test_inventory_lists import cluster_of, roles
+from tests.unit.inventory.inventory_texts import FILE, cluster_of, roles
 
-FILE = Path("inventory.yaml")
 HOSTS = """\
 hosts:
   m1: {address: 10.0.0.11, roles: [zookeeper, master, marathon], zookeeper_id: 7}

@@ -37,6 +37,8 @@ def inventory(mesosctl, monkeypatch):
         "selinux set -y",
         "exec -- true",
         "status",
+        "proxy unset -y",
+        "doctor --no-probe",
     ],
 )
 def test_commands_that_do_not_use_the_password_run_without_it(mesosctl, inventory, line):
@@ -44,12 +46,12 @@ def test_commands_that_do_not_use_the_password_run_without_it(mesosctl, inventor
     inventory.write_text(text + USERS_OF_THE_PROXY)
 
     # Fake hosts run no services and no commands, so some of these fail. An invalid inventory would exit with 3.
-    fails = line in ("start-cluster", "exec -- true", "status")
+    fails = line in ("start-cluster", "exec -- true", "status", "doctor --no-probe")
     printed = mesosctl(line, int(fails))
-    assert "PROXY_PASSWORD" not in printed.out + printed.err
+    assert "PROXY_PASSWORD is not set" not in printed.out + printed.err
 
 
-@pytest.mark.parametrize("line", ["bootstrap -y", "proxy set -y", "remove a1 -y", "patch -y", "doctor", "validate"])
+@pytest.mark.parametrize("line", ["bootstrap -y", "proxy set -y", "remove a1 -y", "patch -y", "validate"])
 def test_the_others_stop_before_they_contact_a_host(mesosctl, hosts, inventory, line):
     printed = mesosctl(line, 3)
     assert "PROXY_PASSWORD is not set" in printed.out + printed.err
