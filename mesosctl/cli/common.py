@@ -128,6 +128,13 @@ accept_option = click.option(
     help="Continue although a check refuses. REFUSAL is the id in its message. Some checks protect data, so read "
     "`mesosctl explain REFUSAL` first. Repeatable.",
 )
+accept_downgrade_option = click.option(
+    "--accept",
+    "accepted",
+    type=click.Choice(["downgrade"]),
+    multiple=True,
+    help="Install this mesosctl's version of Mesos and Marathon although the cluster runs a newer one.",
+)
 diff_option = click.option("--diff", is_flag=True, help="Show changes to files as diffs.")
 dry_run_option = click.option(
     "-n", "--dry-run", is_flag=True, help="Only show what would change. Exit with 2 if anything would."

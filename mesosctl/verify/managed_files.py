@@ -13,7 +13,6 @@ bundled with mesosctl. The runtime has the same version number as the mesosctl t
 
 from __future__ import annotations
 
-import posixpath
 import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -33,7 +32,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
-from mesosctl.tasks.mesos.package import bundled_release
+from mesosctl.tasks.mesos.package import find_runtime_version
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.sections.ingress import Ingress
@@ -126,25 +125,11 @@ def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Fac
 
     # The runtime's version shows which release of mesosctl wrote a host's files. If this host has no such runtime, as
     # with an agent of Apache Mesos, use the versions on the cluster's other hosts.
-    own_version = _find_runtime_version(cluster, facts[host.name])
-    versions = {own_version} if own_version else {_find_runtime_version(cluster, other) for other in facts.values()}
+    own_version = find_runtime_version(cluster, facts[host.name])
+    versions = {own_version} if own_version else {find_runtime_version(cluster, other) for other in facts.values()}
 
     if others := sorted(versions - {"", __version__}):
         return f"the hosts run release {others[0]}, and this is mesosctl {__version__}, which writes other files"
-    return ""
-
-
-def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
-    """Return the version of the bundled runtime that a host uses, or "" if it has none."""
-    link_path = bundled_release(cluster)
-    digests = dict(facts.releases)
-
-    # `link_path` is the symlink to the release in use. `digests` has a SHA-256 for each unpacked release and for that
-    # symlink, by path. So the folder in use is the path with the same digest as the symlink. Its name is VERSION-BUILD,
-    # where BUILD is the start of the digest.
-    for path, digest in digests.items():
-        if digest == digests.get(link_path) and path.endswith(f"-{digest[:8]}"):
-            return posixpath.basename(path).rpartition("-")[0]
     return ""
 
 

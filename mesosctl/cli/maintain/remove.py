@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import RunOptions
+from mesosctl.cli.common import RunOptions, accept_downgrade_option
 from mesosctl.cli.connection import open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
@@ -31,6 +31,7 @@ from mesosctl.operations.hosts.replace import Replace
 @click.command(short_help="Take a host out of the cluster permanently.")
 @with_output_document("remove")
 @click.argument("host")
+@accept_downgrade_option
 @departure_options("HOST")
 def remove(
     host: str,
@@ -39,6 +40,7 @@ def remove(
     dry_run: bool,
     yes: bool,
     timeout: float,
+    accepted: tuple[str, ...],
     options: RunOptions,
     connection: ClusterConnection,
 ) -> ExitCode:
@@ -59,7 +61,7 @@ def remove(
     """
     session = open_host_session(connection, options)
     if has_left_inventory(session.cluster, host):
-        return _finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
+        return _finish_departure(session, host, "remove", yes=yes, dry_run=dry_run, accepted=accepted)
 
     inventory = _restore_inventory_entry(session, host)
     operation = Remove(
@@ -70,13 +72,14 @@ def remove(
         meter=show_transfer_progress,
         inventory=inventory,
     )
-    return session.perform(operation, RemoveView(session, host), yes=yes, dry_run=dry_run)
+    return session.perform(operation, RemoveView(session, host), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 @click.command(short_help="Replace a host with a new one.")
 @with_output_document("replace")
 @click.argument("old")
 @click.argument("new", metavar="NEW=ADDRESS")
+@accept_downgrade_option
 @departure_options("OLD")
 def replace(
     old: str,
@@ -86,6 +89,7 @@ def replace(
     dry_run: bool,
     yes: bool,
     timeout: float,
+    accepted: tuple[str, ...],
     options: RunOptions,
     connection: ClusterConnection,
 ) -> ExitCode:
@@ -104,7 +108,7 @@ def replace(
     """
     session = open_host_session(connection, options)
     if has_left_inventory(session.cluster, old):
-        return _finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
+        return _finish_departure(session, old, "replace", yes=yes, dry_run=dry_run, accepted=accepted)
 
     inventory = _restore_inventory_entry(session, old)
     removal = Remove(
@@ -116,13 +120,17 @@ def replace(
         inventory=inventory,
     )
     operation = Replace(session.cluster, removal, new)
-    return session.perform(operation, ReplaceView(session, old), yes=yes, dry_run=dry_run)
+    return session.perform(operation, ReplaceView(session, old), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
-def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
+def _finish_departure(
+    session: Session, name: str, action: str, *, yes: bool, dry_run: bool, accepted: tuple[str, ...]
+) -> ExitCode:
     """Finish an interrupted `remove` or `replace` that has already deleted the host from the inventory."""
     echo(f"{name} has already left the inventory; this will update the other hosts.")
-    return session.perform(FinishDeparture(action, name), FinishDepartureView(session, name), yes=yes, dry_run=dry_run)
+    return session.perform(
+        FinishDeparture(action, name), FinishDepartureView(session, name), yes=yes, dry_run=dry_run, accepted=accepted
+    )
 
 
 def _restore_inventory_entry(session: Session, name: str) -> bytes | None:

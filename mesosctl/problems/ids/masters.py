@@ -50,6 +50,14 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "downgrade",
+        meaning="Your mesosctl is older than the cluster's bundled runtime, and the command would install its own "
+        "version. That version may lack features that your apps use, and may be unable to read the stored data.",
+        advice="Install the mesosctl that has the cluster's version. To undo an upgrade that is not finalized, run "
+        "that version's `mesosctl rollback`. To downgrade anyway, make a backup and add `--accept downgrade`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "edition-older",
         meaning="The inventory's `defaults` selects an earlier edition (set of default settings) than the cluster "
         "has, so applying it would revert those settings. The id is also reported if your mesosctl is too old to know "

@@ -13,6 +13,7 @@ started from. The previous release is kept, so that a rollback needs no upload.
 from __future__ import annotations
 
 import functools
+import posixpath
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -90,6 +91,25 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def bundled_release(cluster: Cluster) -> str:
     """Return the path of the symlink to the release that has the cluster's bundled programs."""
     return MARATHON_RELEASE if _has_apache_programs(cluster) else CURRENT
+
+
+def find_runtime_version(cluster: Cluster, facts: Facts) -> str:
+    """Return the version of the bundled runtime that a host uses, or "" if it has none."""
+    link_path = bundled_release(cluster)
+    digests = dict(facts.releases)
+
+    # `link_path` is the symlink to the release in use. `digests` has a SHA-256 for each unpacked release and for that
+    # symlink, by path. So the folder in use is the path with the same digest as the symlink. Its name is VERSION-BUILD,
+    # where BUILD is the start of the digest.
+    for path, digest in digests.items():
+        if digest == digests.get(link_path) and path.endswith(f"-{digest[:8]}"):
+            return posixpath.basename(path).rpartition("-")[0]
+    return ""
+
+
+def installs_own_runtime(cluster: Cluster) -> bool:
+    """Return whether the bundled programs come from this mesosctl, and not from a tarball in the inventory."""
+    return cluster.distribution == "bundled" or _has_apache_programs(cluster)
 
 
 def _has_apache_programs(cluster: Cluster) -> bool:

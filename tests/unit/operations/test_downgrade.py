@@ -1,0 +1,40 @@
+"""A mesosctl that is older than the cluster's runtime installs its own version only with `--accept downgrade`."""
+
+from dataclasses import replace
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from mesosctl.tasks.mesos.package import CURRENT, HOME
+from mesosctl.tasks.safety_checks import downgrade
+from tests.unit.fake_hosts import FakeHosts
+
+
+@pytest.fixture
+def hosts(cli, monkeypatch):
+    monkeypatch.setattr(downgrade, "__version__", "0.8.0")
+    hosts = FakeHosts(monkeypatch)
+    cli("bootstrap -y")
+    hosts.written.clear()
+    return hosts
+
+
+def install(host, version, *, unused="0.1.0"):
+    releases = {CURRENT: "a" * 64, f"{HOME}/{version}-aaaaaaaa": "a" * 64, f"{HOME}/{unused}-bbbbbbbb": "b" * 64}
+    host.facts = replace(host.facts, releases=frozenset(releases.items()))
+
+
+@pytest.mark.parametrize("command", ["bootstrap -y", "bootstrap -y --limit a1", "bootstrap -y --limit packages"])
+@pytest.mark.parametrize("version", ["0.8.1", "0.10.0", "1.0.0rc1"])
+def test_a_newer_runtime_on_one_server_needs_consent(cli, hosts, command, version):
+    install(hosts["m2"], version)
+    refusal = cli(command, ExitCode.REFUSED).err
+    assert f"runs version {version} (on m2)" in refusal
+    assert hosts.written == []
+    cli(f"{command} --accept downgrade")
+
+
+@pytest.mark.parametrize("version", ["0.7.0", "0.8.0"])
+def test_a_newer_release_that_is_not_in_use_does_not_count(cli, hosts, version):
+    install(hosts["m2"], version, unused="0.9.0")
+    assert "downgrade" not in cli("bootstrap -y").err
