@@ -1,8 +1,7 @@
 """The shop of the last release goes through an upgrade, a rollback, a second upgrade and a restore.
 
 Customers place orders all the while. `pytest -s` shows how long each step took, and which orders failed during it.
-Some may fail, because the database's VIP pauses while an agent's `mesos-names` restarts, and because the cluster has
-only one ingress, which restarts too.
+Some may fail, because in 0.7.0 HAProxy and the DNS server stop with their controllers.
 """
 
 from __future__ import annotations
@@ -103,7 +102,5 @@ def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
             cluster.mesosctl("upgrade", "--finalize", "--yes")
         with losing_nothing("restore", cluster, customers, ends_with_version=__version__):
             cluster.mesosctl("restore", *backup)
-        # `upgrade` leaves the files of the operating system and of Docker to `bootstrap`.
-        with losing_nothing("bootstrap", cluster, customers, ends_with_version=__version__):
-            cluster.mesosctl("bootstrap", "--yes")
     cluster.mesosctl("plan")
+    cluster.comes_to_break(set())

@@ -15,7 +15,7 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.cluster_view import ReportView, get_final_report
-from mesosctl.cli.common import RunOptions, change_options, inventory_option, run_options
+from mesosctl.cli.common import RunOptions, accept_downgrade_option, change_options, inventory_option, run_options
 from mesosctl.cli.output import summary, versions
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
@@ -42,13 +42,19 @@ FINALIZE_COMMAND = "mesosctl upgrade --finalize"
     help="Install this version of Mesos from the hosts' package repositories, instead of the newest. For "
     "ZooKeeper, write zookeeper=VERSION. Fails if the inventory or this mesosctl requires another version.",
 )
-@click.option("--finalize", is_flag=True, help="Make the last upgrade permanent. You cannot roll back afterwards.")
+@click.option(
+    "--finalize",
+    is_flag=True,
+    help="Make the last upgrade permanent, and update the hosts' other settings. You cannot roll back afterwards.",
+)
+@accept_downgrade_option
 @change_options
 @run_options
 def upgrade(
     inventory: Path,
     to: tuple[str, ...],
     finalize: bool,
+    accepted: tuple[str, ...],
     dry_run: bool,
     diff: bool,
     yes: bool,
@@ -72,9 +78,9 @@ def upgrade(
     """
     session = Session(inventory, options)
     if finalize:
-        return session.perform(Finalize(), FinalizeView(session), yes=yes, dry_run=dry_run)
+        return session.perform(Finalize(), FinalizeView(session, diff=diff), yes=yes, dry_run=dry_run)
     operation = Upgrade(choice.parse_target_versions(session.cluster, to))
-    return session.perform(operation, UpgradeView(session, diff=diff), yes=yes, dry_run=dry_run)
+    return session.perform(operation, UpgradeView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 class UpgradeView(ReportView[UpgradePlan, Upgraded]):
@@ -164,13 +170,14 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
     """The view of `upgrade --finalize`."""
 
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
-        # `plan.upgraded` has the status of the hosts. It is empty if there is nothing to finalize, because no host has
-        # kept a previous version.
+        # `plan.upgraded` has the status of the hosts. It is empty if there is nothing to finalize.
         if plan.upgraded:
             for line in versions.format_current_versions(self.cluster, plan.upgraded):
                 echo(line, wrap=True)
             echo("These versions will be kept, and rollback will no longer be possible.", wrap=True)
         super().show_plan(plan, dry_run=dry_run)
+        for change in plan.left_to_bootstrap:
+            self.session.warn(f"warning: left to `mesosctl bootstrap`: {change}")
 
     def has_summary(self, plan: FinalizePlan, outcome: Outcome | None) -> bool:
         # If a host has failed, show the report even if there seems to be nothing to finalize. The failed host may be
@@ -181,8 +188,10 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
     def show_advice(self, plan: FinalizePlan, outcome: Outcome | None, code: ExitCode) -> None:
         if not self.has_summary(plan, outcome):
             echo("there is no upgrade to finalize", wrap=True, err=True)
+        elif code is ExitCode.OK and plan.left_to_bootstrap:
+            echo("\nNext: mesosctl plan, which shows what is left to `mesosctl bootstrap`", wrap=True)
         elif code is ExitCode.OK:
-            echo("\nNext: mesosctl plan, which shows what else this version of mesosctl would change", wrap=True)
+            echo("\nNext: mesosctl verify", wrap=True)
 
 
 def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:

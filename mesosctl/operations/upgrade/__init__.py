@@ -6,7 +6,8 @@ During an upgrade, each host keeps the files of its previous version. They stay 
 - `forward.py` has the operations `upgrade` and `upgrade --finalize`, and `back.py` has `rollback`.
 - `implicit.py` plans the upgrade that a `bootstrap` makes when it finds another version on the hosts.
 - `canary.py` tries the new version on a few hosts first.
-- `steps.py` has the steps that all of these run.
+- `steps.py` has the steps that all of these run, and `firewall_rules.py` those for the firewall.
+- `host_settings.py` plans the changes that wait until the upgrade is finalized.
 - `choice.py` interprets `upgrade --to`, and `package_versions.py` finds the versions of the OS packages.
 - `features.py` and `new_fields.py` find out what would stop working after a rollback.
 """

@@ -13,16 +13,15 @@ from dataclasses import dataclass
 from mesosctl.engine.failure_causes import adapt_fix_to_command
 from mesosctl.inspection import unfinished_upgrade
 from mesosctl.model import Host
-from mesosctl.model.report import Report, Status
+from mesosctl.model.report import Report
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.upgrade import canary, choice, package_versions
+from mesosctl.operations.upgrade import canary, choice, host_settings, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.tasks import identity
-from mesosctl.tasks.mesos.releases import remove_outdated_releases
+from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
 from mesosctl.tasks.status import HostStatus
 
 
@@ -66,7 +65,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             for name in names:
                 report.hosts[name].notes.append(note)
 
-        hosts_to_upgrade = set() if report.interrupted else _find_hosts_to_upgrade(report)
+        hosts_to_upgrade = set() if report.interrupted else upgrade.find_hosts_to_upgrade(report)
         finalizes_earlier = False
         # `former_version` is set on a host that still keeps the files of an earlier upgrade's previous version.
         if hosts_to_upgrade and any(host.former_version for host in before.values()):
@@ -122,49 +121,57 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FinalizePlan(Plan):
     upgraded: Sequence[HostStatus] = ()
-    """The status of all hosts that answered. It is empty if no host has kept a previous version."""
+    """The status of all hosts that answered. It is empty if there is nothing to finalize."""
+    left_to_bootstrap: Sequence[str] = ()
+    """A description of each pending change that will not be made, with the reason."""
 
 
 class Finalize(Operation[FinalizePlan, Outcome]):
     """The operation that makes an upgrade final, by deleting the files of the previous version.
 
-    The operation also takes two steps that would have prevented a rollback. It makes the masters stop accepting the one
-    credential that all agents shared in older releases. And it marks the hosts, so that old releases of mesosctl refuse
-    to downgrade them.
+    The operation also takes the steps that a rollback could not have undone. It updates the hosts' other settings. It
+    makes the masters stop accepting the one credential that all agents shared in older releases. And it marks the
+    hosts, so that old releases of mesosctl refuse to downgrade them.
     """
 
     action = "finalize"
+    tries_proxy = True  # in `host_settings.plan_update`
 
     def plan(self, context: ClusterReader) -> FinalizePlan:
         statuses, status_report = canary.gather_statuses(context)
-        if not any(host.former_version for host in statuses.values()):
+        is_upgraded = any(host.former_version for host in statuses.values())
+        if not is_upgraded and _has_version_of_mesosctl(context):
             return FinalizePlan(pending=False, report=status_report)
 
         refuse(unfinished_upgrade.find_problems(list(statuses.values())))
+        settings = host_settings.plan_update(context)
+        if not (is_upgraded or settings.steps):
+            return FinalizePlan(pending=False, report=status_report)
+
+        # The previous version is deleted last, so that an interrupted run can be repeated.
         steps = [
+            *settings.steps,
             *agent_logins.make_steps_to_end_shared_login(context),
             upgrade.lock_out_step(),
             *upgrade.finalize_steps(),
         ]
         plan = plan_steps(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
-        return FinalizePlan(**plan.fields(), upgraded=list(statuses.values()))
+        return FinalizePlan(
+            **plan.fields(), upgraded=list(statuses.values()), left_to_bootstrap=settings.left_to_bootstrap
+        )
 
     def apply(self, plan: FinalizePlan, context: ClusterWriter) -> Outcome:
-        return Outcome(report=context.apply_steps(plan.steps, release_locks=True))
+        return Outcome(report=context.apply_steps(plan.steps, diff=context.diff, release_locks=True))
 
 
-def _find_hosts_to_upgrade(dry_run: Report) -> set[str]:
-    """Return the hosts that an upgrade would really change, according to the report of its dry run.
+def _has_version_of_mesosctl(context: ClusterReader) -> bool:
+    """Return whether the hosts run software that changes with every release of mesosctl.
 
-    Bookkeeping does not count as a change: copying files for a rollback, updating the host's identity file, and
-    deleting old releases.
+    If they do not, a release may change nothing but the hosts' settings, and `upgrade` then leaves no previous version.
     """
-    bookkeeping = (remove_outdated_releases().name, identity.RESOURCE_NAME)
-    hosts_to_upgrade: set[str] = set()
-    for name, host in dry_run.hosts.items():
-        for stage in host.stages:
-            if stage.stage == upgrade.KEEP.name:
-                continue
-            if any(result.status is Status.PENDING and result.resource not in bookkeeping for result in stage.results):
-                hosts_to_upgrade.add(name)
-    return hosts_to_upgrade
+    cluster = context.cluster
+    if cluster.distribution == "bundled":
+        return True
+    return installs_own_runtime(cluster) and any(
+        find_runtime_version(cluster, facts) for facts in context.facts.values()
+    )

@@ -27,8 +27,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
+from mesosctl.model.report import Report, Status
 from mesosctl.operations.agents import agent_changes
-from mesosctl.operations.upgrade import features
+from mesosctl.operations.upgrade import features, firewall_rules
 from mesosctl.operations.upgrade.package_versions import (
     SOFTWARE,
     HostPackages,
@@ -38,7 +39,7 @@ from mesosctl.operations.upgrade.package_versions import (
 )
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
-from mesosctl.tasks import Effect, Stage, components
+from mesosctl.tasks import Effect, Stage, components, identity
 from mesosctl.tasks.common import former_version
 from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
 from mesosctl.tasks.mesos.package import CURRENT, bundled_release, link_programs
@@ -56,6 +57,7 @@ from mesosctl.tasks.zookeeper import package as zookeeper_package
 KEEP = Stage("keep", "Files of the current version, kept for a rollback", ())
 RESTORE = Stage("restore", "Files of the previous version", ())
 PROGRAMS = Stage("programs", "Programs of the previous version", ())
+CLOSE = Stage("cleanup", "Firewall rules of the previous version", ())
 DISCARD = Stage("finish", "Copies of the previous version's files", ())
 LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", ())
 FORMAT_FILE = f"{STATE_DIR}/format"
@@ -110,7 +112,7 @@ def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[R
 
 
 def upgrade_steps(versions: Versions) -> list[Step]:
-    """Return the steps of an upgrade: keep the present files, install, configure, and restart each service.
+    """Return the steps of an upgrade: keep the present files, open ports, install, configure, and restart services.
 
     `versions` has the OS packages to change. Each package is installed in the step that restarts its service. The
     earlier step installs only the other software.
@@ -128,7 +130,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
         ssh_files = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [
             *omit_unmanaged_files(cluster, ssh_files),
-            # The new launcher reads this file, and an upgrade does not apply the rest of the proxy's settings.
+            # The new launcher reads this file, and the rest of the proxy's settings waits for `--finalize`.
             *agent_environment.resources(cluster, host, facts),
             *tasks.resources_of(tasks.get_stage("configure"), cluster, host, facts),
         ]
@@ -141,6 +143,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
 
     return [
         keep_step(versions),
+        firewall_rules.make_opening_step(),
         Step(SOFTWARE, software),
         Step(tasks.get_stage("configure"), configuration),
         *(Step(stage, partial(service, stage)) for stage in SERVICE_STAGES),
@@ -173,6 +176,7 @@ def rollback_steps(meant_to_run: Running, versions: Versions) -> list[Step]:
         Step(PROGRAMS, programs),
         *(Step(stage, partial(services, stage), Effect.START) for stage in SERVICE_STAGES),
         Step(MONITORING, partial(_list_prometheus_service, meant_to_run), Effect.START),
+        Step(CLOSE, firewall_rules.list_closing_resources),
         *finalize_steps(),
     ]
 
@@ -230,6 +234,23 @@ def find_services_meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozens
         host.host: frozenset(service.name for service in host.services if service.state not in ("inactive", "missing"))
         for host in hosts
     }
+
+
+def find_hosts_to_upgrade(dry_run: Report) -> set[str]:
+    """Return the hosts that an upgrade would really change, according to the report of its dry run.
+
+    Bookkeeping does not count as a change: copying files for a rollback, updating the host's identity file, and
+    deleting old releases.
+    """
+    bookkeeping = (remove_outdated_releases().name, identity.RESOURCE_NAME)
+    hosts_to_upgrade: set[str] = set()
+    for name, host in dry_run.hosts.items():
+        for stage in host.stages:
+            if stage.stage == KEEP.name:
+                continue
+            if any(result.status is Status.PENDING and result.resource not in bookkeeping for result in stage.results):
+                hosts_to_upgrade.add(name)
+    return hosts_to_upgrade
 
 
 def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:

@@ -14,6 +14,11 @@ from mesosctl.facts.firewall import FirewallRule
 from mesosctl.resources.program import without_comments
 
 
+def read_functions() -> str:
+    """Return the shell functions of edit.sh."""
+    return without_comments(importlib.resources.files("mesosctl").joinpath("tasks/firewall/edit.sh").read_text())
+
+
 def build_program(function: str, rules: Iterable[FirewallRule]) -> str:
     """Return a shell program that calls one function of edit.sh, such as `add_rules`, on the given rules.
 
@@ -24,6 +29,5 @@ def build_program(function: str, rules: Iterable[FirewallRule]) -> str:
     for rule in rules:
         groups.setdefault((rule.store, rule.zone), []).append(f"{rule.ports},{rule.source}")
 
-    functions = without_comments(importlib.resources.files("mesosctl").joinpath("tasks/firewall/edit.sh").read_text())
     calls = [shlex.join((function, store, zone, *words)) for (store, zone), words in groups.items()]
-    return functions + " &&\n".join(calls)
+    return read_functions() + " &&\n".join(calls)

@@ -141,7 +141,7 @@ def test_an_upgrade_writes_the_agents_proxy_file_and_notes_it_for_a_rollback():
     cluster = read_cluster()
     agent, facts = cluster.host("h2"), HOSTS[0]
     cluster = replace(cluster, keys=KEYS, bundles={platform_of(agent, facts): Bundle(Path("bundle.tar.gz"), "b" * 64)})
-    keep, _, configure, *_ = upgrade_steps({})
+    keep, _, _, configure, *_ = upgrade_steps({})
 
     [save] = keep.resources(cluster, agent, facts)
     assert f"{AGENT_PROXY_FILE}:mesos-agent" in save.apply
