@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
 import time
 from collections.abc import Iterator
@@ -111,6 +112,23 @@ def test_checks_and_output_pause_with_the_engine(site: Site) -> None:
     statuses = site.statuses()
     assert [status.message for status in statuses[:2]] == ["The check's command returned 1"] * 2
     assert statuses[-1].state == "TASK_KILLED"
+
+
+def test_no_line_is_lost_or_doubled_while_the_engine_restarts(site: Site) -> None:
+    count = "i=$((i+1)); echo line $i; echo $i >>written; sleep 0.05"
+    site.run("a", f"cd $MESOS_SANDBOX; touch written ready; while [ ! -e end ]; do {count}; done")
+
+    def read_written() -> list[str]:
+        return site.file("a", "written").read_text().split()
+
+    for change in (site.engine.stop, site.engine.start) * 2:
+        change()
+        goal = len(read_written()) + 30
+        eventually(lambda goal=goal: len(read_written()) >= goal)
+
+    site.file("a", "end").touch()
+    assert ended(site.master).state == "TASK_FINISHED"
+    assert re.findall(r"line (\d+)", site.file("a", "stdout").read_text()) == read_written()
 
 
 def test_an_engine_that_does_not_answer_ends_no_task(site: Site) -> None:

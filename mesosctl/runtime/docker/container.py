@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
 from typing import Any
@@ -24,6 +23,7 @@ from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import ContainerSettings
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.first_process import FirstProcess
+from mesosctl.runtime.docker.output import OutputCopier
 from mesosctl.runtime.docker.shell_stop import freeze_shell, parse_signal, stop_programs
 from mesosctl.runtime.docker.wrong_processor import describe_wrong_processor, find_unrunnable_image
 from mesosctl.runtime.process.task_process import SHELL, with_environment
@@ -44,7 +44,7 @@ _ENGINE_WAIT_SECONDS = 30.0
 
 Waiting is worthwhile, because without the engine the container's last output and its exit status are lost.
 """
-_LAST_OUTPUT_SECONDS = 1.0
+_LAST_OUTPUT_SECONDS = 10.0
 _SIGKILL_EXIT_CODE = 137
 """The exit code of a container that got SIGKILL."""
 _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
@@ -111,11 +111,11 @@ class DockerContainer:
         `StartReport`. `secrets` are the names of environment variables to leave out of that report. Raises EngineError.
         """
         name = self._settings.name
-        tty = bool(request.get("Tty"))
+        output = OutputCopier(self._engine, name, tty=bool(request.get("Tty")))
         await self._engine.create(name, request)
 
         attached = asyncio.Event()
-        output_task = asyncio.create_task(self._copy_output(attached, tty=tty))
+        output_task = asyncio.create_task(output.copy_attached(attached.set))
         try:
             # Attach to the output before the start, so that none of it is lost.
             await _wait_until_attached(attached.wait(), output_task)
@@ -139,7 +139,7 @@ class DockerContainer:
                 # Errors are ignored, because the container may have ended already.
                 with suppress(EngineError, OSError):
                     await correct_weight(self._engine, details, self._settings.cpus_for_weight)
-            exit_code = await self._wait_for_exit(output_task, tty=tty)
+            exit_code = await self._wait_for_exit(output, output_task)
         finally:
             output_task.cancel()
         return await self._determine_outcome(exit_code)
@@ -278,13 +278,13 @@ class DockerContainer:
             raise EngineError(f"The container {self._settings.name} is gone")
         return details
 
-    async def _wait_for_exit(self, output_task: asyncio.Task[None], *, tty: bool) -> int | None:
+    async def _wait_for_exit(self, output: OutputCopier, output_task: asyncio.Task[None]) -> int | None:
         """Wait until the container exits, and return its exit code.
 
         Returns None if the container was stopped while the engine was away. `output_task` is the asyncio task that
         copies the container's output.
         """
-        reported = asyncio.create_task(self._wait_through_engine(output_task, tty=tty))
+        reported = asyncio.create_task(self._wait_through_engine(output, output_task))
         unreported = asyncio.create_task(self._wait_without_engine())
         try:
             await asyncio.wait({reported, unreported}, return_when=asyncio.FIRST_COMPLETED)
@@ -293,7 +293,7 @@ class DockerContainer:
             reported.cancel()
             unreported.cancel()
 
-    async def _wait_through_engine(self, output_task: asyncio.Task[None], *, tty: bool) -> int:
+    async def _wait_through_engine(self, output: OutputCopier, output_task: asyncio.Task[None]) -> int:
         """Wait until the engine reports the exit code and the output has been copied, and return the code.
 
         The wait continues across any number of restarts of the engine. Raises EngineError if the container is gone.
@@ -304,17 +304,18 @@ class DockerContainer:
                 with suppress(EngineAway):
                     code = await self._request_exit_code()
                     break
+                if not was_away:
+                    output_task = asyncio.create_task(output.resume_after(output_task))
                 was_away = True
-
-                # The output stream broke when the engine went away, so open it again.
                 await asyncio.sleep(_RETRY_SECONDS)
-                output_task.cancel()
-                output_task = asyncio.create_task(self._resume_output(tty=tty))
 
-            # If the stream was reopened after the container had already exited, the engine never closes it. So use a
-            # timeout in that case.
             with suppress(EngineError, TimeoutError):
-                await asyncio.wait_for(output_task, _LAST_OUTPUT_SECONDS if was_away else None)
+                if was_away:
+                    output_task.cancel()
+                    await asyncio.wait({output_task})
+                    await asyncio.wait_for(output.copy_log(follow=False), _LAST_OUTPUT_SECONDS)
+                else:
+                    await output_task
             return code
         finally:
             output_task.cancel()
@@ -347,22 +348,6 @@ class DockerContainer:
         # As long as the engine answers, it will report the exit itself, and the caller cancels this method.
         while await self._engine_answers(_SHORT_ANSWER_SECONDS if self._is_engine_bypassed else _ANSWER_SECONDS):
             await asyncio.sleep(_RETRY_SECONDS)
-
-    async def _resume_output(self, *, tty: bool) -> None:
-        with suppress(EngineError):
-            await self._copy_output(asyncio.Event(), tty=tty)
-
-    async def _copy_output(self, attached: asyncio.Event, *, tty: bool) -> None:
-        """Copy the container's stdout and stderr to this process's stdout and stderr.
-
-        The event `attached` is set once the stream is open.
-        """
-        # `stream` is 1 or 2, which is also the file descriptor to write to.
-        async for stream, chunk in self._engine.output(self._settings.name, tty=tty, ready=attached.set):
-            written = 0
-            with suppress(OSError):  # a full disk must not stop the task
-                while written < len(chunk):
-                    written += os.write(stream, chunk[written:])
 
 
 async def _wait_until_attached(attached: Coroutine[Any, Any, bool], output_task: asyncio.Task[None]) -> None:

@@ -15,7 +15,8 @@ import contextlib
 import json
 import re
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from typing import Any
+from datetime import datetime
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 import aiohttp
@@ -32,6 +33,8 @@ _MAC_PER_NETWORK_SINCE = 1, 44
 """From this API version on, a container's MAC address is set per network."""
 _BAD_REQUEST, _NOT_FOUND, _CONFLICT = 400, 404, 409
 _FRAME_HEADER_BYTES = 8
+_TIMESTAMP = re.compile(rb"(\d{4}-\d\d-\d\dT[\d:]{8})\.(\d{9})(Z|[+-]\d\d:\d\d) ")
+"""Matches the start of a log entry, and captures its time in whole seconds, the nanoseconds and the time zone."""
 _SWAP_FACTOR = 2
 """Docker's default limit for memory and swap together, as a multiple of the memory limit."""
 
@@ -51,6 +54,14 @@ class EngineError(Exception):
 
 class EngineAway(EngineError):
     """The engine has not answered. Containers may still be running, because they can outlive the engine."""
+
+
+class LogEntry(NamedTuple):
+    """A line in a container's log, or a part of a long line. `time_ns` is when the engine has read it."""
+
+    stream: int
+    time_ns: int
+    text: bytes
 
 
 class Engine:
@@ -215,6 +226,19 @@ class Engine:
                 return
             async for frame in read_frames(answer.content):
                 yield frame
+
+    async def read_log(self, name: str, *, tty: bool, since_ns: int, follow: bool) -> AsyncIterator[LogEntry]:
+        """Yield a container's log from a time on. With `follow`, continue until the container or the engine exits."""
+        seconds, nanoseconds = divmod(since_ns, 10**9)
+        query = {"stdout": "1", "stderr": "1", "timestamps": "1"}
+        query |= {"since": f"{seconds}.{nanoseconds:09}", "follow": str(int(follow))}
+        async with self._request("GET", f"/containers/{name}/logs", query, None) as answer:
+            async for stream, data in (_split_terminal_log if tty else read_frames)(answer.content):
+                # The engine reports a damaged log within the stream, without a timestamp.
+                if not (stamp := _TIMESTAMP.match(data)):
+                    raise EngineError(data.decode(errors="replace").strip())
+                seconds = int(datetime.fromisoformat((stamp[1] + stamp[3]).decode()).timestamp())
+                yield LogEntry(stream, seconds * 10**9 + int(stamp[2]), data[stamp.end() :])
 
     async def read_last_output(self, name: str) -> bytes:
         """Return the last few lines of a container's log. The headers of the stream's frames are left in."""
@@ -419,6 +443,25 @@ async def read_frames(content: aiohttp.StreamReader | asyncio.StreamReader) -> A
             yield head[0], await content.readexactly(int.from_bytes(head[4:], "big"))
         except (EOFError, aiohttp.ClientError):
             return
+
+
+async def _split_terminal_log(content: aiohttp.StreamReader) -> AsyncIterator[tuple[int, bytes]]:
+    """Yield (STDOUT, entry) for the timestamped log of a container with a terminal, which has no frames."""
+    pending = b""
+    async for chunk in content.iter_any():
+        *lines, pending = (pending + chunk).split(b"\n")
+        entries = [part for line in lines for part in _split_long_line(line + b"\n")]
+        *complete, pending = _split_long_line(pending)
+        for entry in (*entries, *complete):
+            yield STDOUT, entry
+    if pending:
+        yield STDOUT, pending
+
+
+def _split_long_line(line: bytes) -> list[bytes]:
+    """Return the entries of one line. The engine logs a long line in parts, which all begin with the same timestamp."""
+    stamp = _TIMESTAMP.match(line)
+    return [stamp[0] + part for part in line.split(stamp[0])[1:]] if stamp else [line]
 
 
 def split_image(image: str) -> tuple[str, str]:
