@@ -342,6 +342,8 @@ def _show_plan(
 
     # The dry run may have found that there is nothing to do.
     if plan.pending:
+        if plan.report:
+            dependents.check_docker_restarts(plan.report)
         _warn_of_losses(context, dependents)
     return plan
 

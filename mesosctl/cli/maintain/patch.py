@@ -182,7 +182,9 @@ def _describe_effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
         yield "its agent is not registered, so any tasks there cannot be moved first"
 
     if turn.host.has(Role.INGRESS) and len(cluster.with_role(Role.INGRESS)) == 1:
-        yield f"the ingress {down} during the reboot, because no other host has that role"
+        yield f"the ingress {down} during the reboot, because its ports will close and no other host has that role"
+    elif turn.host.has(Role.INGRESS) and (turn.needs.reboot or turn.needs.updates):
+        yield "its ingress ports will close during the reboot, so clients must use another ingress host"
 
     # A role keeps working during a reboot only if it has at least this many hosts.
     for role, min_host_count in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):

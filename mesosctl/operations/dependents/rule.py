@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 
 from mesosctl.engine.run import AppWatch, Run
 from mesosctl.model import Cluster, Host
-from mesosctl.model.report import HostFailure
+from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations.base import Impact
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.dependents import before, listing
+from mesosctl.operations.dependents import before, docker_restart, listing
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.refusals import refuse
 
@@ -66,6 +66,15 @@ class Dependents:
         refuse(unannounced, self.context.accepted)
         self._ids_with_losses = {dependent.id for loss in losses for dependent in loss.dependents}
         self.losses = list(map(str, losses))
+
+    def check_docker_restarts(self, dry_run: Report) -> None:
+        """Add to `losses` the apps that will be interrupted by the restarts of Docker in a dry run."""
+        facts = self.context.facts
+        restarts = docker_restart.find_restarts(self.context.cluster, facts, dry_run)
+        if restarts and not self._has_asked_marathon:
+            self._fetch_listing(with_jobs=False)
+        if restarts and self._listing:
+            self.losses += docker_restart.describe_interruptions(restarts, facts, self._listing.apps)
 
     def note_working(self, *, afresh: bool) -> AppWatch | None:
         """Record which apps work, right before the first change.

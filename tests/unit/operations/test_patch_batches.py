@@ -82,10 +82,17 @@ def test_the_plan_names_volumes_runs_of_jobs_the_only_ingress_and_the_size_of_ba
     assert list(map(click.unstyle, lines))[1:] == [
         "  a1 (canary): reboot",
         "  a2: reboot",
-        "    the ingress will be down during the reboot, because no other host has that role",
+        "    the ingress will be down during the reboot, because its ports will close and no other host has that role",
         "  a3: reboot",
         "    /db will be down during the reboot, because it has local volumes",
         "    dump: the drain will wait for run 7, which will be killed if it outlasts --timeout",
         "  a4: reboot",
         "Up to 2 agents will be handled at a time, if the others have room for their tasks.",
     ]
+
+
+def test_the_plan_says_that_the_ports_of_each_ingress_host_will_close():
+    turns = [turn("a1", Role.INGRESS), turn("a2", Role.INGRESS), turn("a3")]
+    cluster = SimpleNamespace(with_role=lambda role: [each.host for each in turns if each.host.has(role)])
+    lines = _describe_plan(PatchPlan(pending=True, turns=turns, is_resumed=False, batch_size=1), cluster)
+    assert sum("its ingress ports will close" in line for line in lines) == 2
