@@ -32,7 +32,7 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 log = logging.getLogger(__name__)
 
 NOTICE_SECONDS = 2.0
-"""How long load balancers get to stop using a task. Marathon allows the same time before it kills a task."""
+"""How long load balancers get to stop using a task."""
 LIMIT_SECONDS = 300.0
 """The longest grace period that a task gets.
 

@@ -78,6 +78,8 @@ class MarathonFollower(ABC):
         """A message that says why the last answer may be out of date. Empty if nothing is wrong."""
         self.connection: MarathonConnection | None = None
         """The connection to the Marathon server in use, or None while there is none."""
+        self.get_own_host: Callable[[], str | None] = lambda: None
+        """Returns the name under which this host confirms that tasks may stop. Marathon then waits for it."""
         self._leader: str | None = None
         """The Marathon leader that produced the last answer. Another server may have forwarded that answer."""
         self._is_failing = False
@@ -112,7 +114,10 @@ class MarathonFollower(ABC):
         self, session: aiohttp.ClientSession, url: str, path: str, digest: str, kind: type[T]
     ) -> T:
         """Send one long-poll request for `path`, and return the answer decoded as `kind`. A helper for `_poll`."""
-        async with session.get(f"{url}{path}", params={"after": digest}, raise_for_status=True) as response:
+        query = {"after": digest}
+        if host := self.get_own_host():
+            query["host"] = host
+        async with session.get(f"{url}{path}", params=query, raise_for_status=True) as response:
             answer = msgspec.json.decode(await response.read(), type=kind)
         if not digest:
             log.info("following Marathon at %s", url)

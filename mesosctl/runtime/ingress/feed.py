@@ -34,6 +34,7 @@ from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.ingress import listeners
 from mesosctl.runtime.ingress.loopback_tasks import LocalTasks, find_loopback_only, redirect_upstreams
 from mesosctl.runtime.ingress.settings import IngressSettings
+from mesosctl.shared.marathon_model.answers.balancers import StopNotice
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision, route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
@@ -62,6 +63,7 @@ class _RoutesAnswer(msgspec.Struct):
     problems: dict[str, list[str]] = {}
     blank: bool = False
     """Whether Marathon has no state at all, as when its data in ZooKeeper have been lost."""
+    notice: StopNotice | None = None
 
 
 class MarathonRoutes(NamedTuple):
@@ -86,6 +88,8 @@ class MarathonRoutes(NamedTuple):
     """
     loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
     """The upstreams that were given a loopback address because they listen nowhere else, by `route_key`."""
+    notice: StopNotice | None = None
+    """The tasks that wait to be stopped. None if the routes come from disk, or from a Marathon before 0.8."""
 
 
 class RouteFeed(MarathonFollower):
@@ -173,7 +177,12 @@ class RouteFeed(MarathonFollower):
 
         local_tasks: dict[str, frozenset[str]] = {}
         from_marathon = MarathonRoutes(
-            routes=[], problems=answer.problems, unresolved={}, revisions=answer.revisions, local_tasks=local_tasks
+            routes=[],
+            problems=answer.problems,
+            unresolved={},
+            revisions=answer.revisions,
+            local_tasks=local_tasks,
+            notice=answer.notice,
         )
         for route in routes:
             upstreams = []

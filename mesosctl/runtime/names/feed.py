@@ -25,6 +25,7 @@ from mesosctl.runtime.balancing.follower import MarathonFollower
 from mesosctl.runtime.balancing.host_addresses import look_up_host
 from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared.marathon_model.answers.balancers import StopNotice
 from mesosctl.shared.marathon_model.ingress import PortNumber
 from mesosctl.shared.marathon_model.names import NamedApp, NamesAnswer, RelativeName
 
@@ -81,6 +82,8 @@ class NameFeed(MarathonFollower):
         """The host names that have been passed to `address_of`. `look_up_hosts` keeps resolving these names."""
         self._has_new_host = asyncio.Event()
         self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
+        self.notice: StopNotice | None = None
+        """The tasks that have left `known`, and wait to be stopped."""
 
     def address_of(self, host: str) -> str:
         """Return the IP address of a host, or "" if it is not known yet. A new name is queued for `look_up_hosts`."""
@@ -171,7 +174,7 @@ class NameFeed(MarathonFollower):
             vips = tuple(_replace(vip, upstreams=tuple(select_upstreams(vip.upstreams, in_use))) for vip in app.vips)
             apps[id] = _replace(app, vips=vips)
 
-        known.apps, self.trouble = apps, ""
+        known.apps, self.notice, self.trouble = apps, answer.notice, ""
 
 
 async def _look_up(host: str) -> str:

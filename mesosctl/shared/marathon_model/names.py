@@ -26,6 +26,7 @@ from typing import Annotated, Literal, NamedTuple
 import msgspec
 from msgspec import Meta
 
+from mesosctl.shared.marathon_model.answers.balancers import StopNotice
 from mesosctl.shared.marathon_model.app import App, PortDefinition, PortMapping
 from mesosctl.shared.marathon_model.group import ROOT, RunSpec, is_below, parent
 from mesosctl.shared.marathon_model.ingress import PortNumber, Upstream
@@ -103,6 +104,8 @@ class NamesAnswer(msgspec.Struct):
     """The host and the port of the leading master."""
     marathon: tuple[str, PortNumber] | None
     """The host and the port of the leading Marathon."""
+    notice: StopNotice | None = None
+    """None if Marathon is older than 0.8."""
 
 
 class VipLabel(NamedTuple):

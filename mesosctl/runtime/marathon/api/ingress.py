@@ -20,8 +20,8 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.runtime.http.audit import amend_audit_entry
+from mesosctl.runtime.marathon.api.balancers import read_polling_host, require_own_host
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
-from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.shared.marathon_model import Group, Pod, ValidationError, Violation, make_absolute
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_key
@@ -67,7 +67,7 @@ class IngressRoutes:
             only_id = make_absolute(request.query["id"]) if "id" in request.query else None
             return make_json_response(request, self._build_routes_document(only_id))
 
-        self._context.marathon.note_ingress()
+        self._context.marathon.note_ingress(read_polling_host(request))
         bus, deadline = self._context.bus, time.monotonic() + WAIT_SECONDS
         while True:
             subscription = bus.subscribe(_EVENTS, light=True, cut_off=lambda: None)
@@ -98,11 +98,7 @@ class IngressRoutes:
         except msgspec.ValidationError as error:
             raise ValidationError(Violation("/", str(error))) from None
 
-        # The user name of an ingress host is `ingress@HOST`.
-        login = get_non_admin_login(request)
-        if login and login.name.rpartition("@")[2] != report.host:
-            raise ApiError(403, f"Login '{login.name}' may not report for {report.host}")
-
+        require_own_host(request, report.host)
         self._context.marathon.serving.receive(report)
         return web.Response(status=204)
 
@@ -114,6 +110,7 @@ class IngressRoutes:
         - `revisions`: the version of each route. Ingress hosts report back which versions they serve.
         - `blank`: whether Marathon has no state at all. Marathon may have lost its state while the apps still run.
           So an ingress host that sees `blank` keeps its old routes.
+        - `notice`: the tasks that wait to be stopped, as a `StopNotice`.
         - `digest`: a hash of the keys above.
         - `attached`: whether an ingress is polling this Marathon.
         """
@@ -141,6 +138,7 @@ class IngressRoutes:
             "revisions": revisions,
             "problems": {id: notes for id, notes in problems.items() if notes},
             "blank": marathon.root == Group(),
+            "notice": marathon.departures.notice,
         }
         digest = hashlib.sha256(msgspec.json.encode(content)).hexdigest()[:32]
         return {**content, "digest": digest, "attached": marathon.has_ingress}

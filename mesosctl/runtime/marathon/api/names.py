@@ -20,6 +20,7 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.runtime.background import keep_running
+from mesosctl.runtime.marathon.api.balancers import read_polling_host
 from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
@@ -176,7 +177,7 @@ class NameRoutes:
 
         # Record that a host's DNS service is polling. `marathon.has_names` stays true as long as such requests keep
         # coming.
-        marathon.note_names()
+        marathon.note_names(read_polling_host(request))
         if self._watching is None or self._watching.done():
             self._refresh_table()
             self._watching = keep_running(self._keep_table_current)
@@ -218,6 +219,7 @@ class NameRoutes:
             blank=context.marathon.root == Group(),  # whether Marathon has no state at all
             master=(master_url.host, master_url.port) if master_url and master_url.host and master_url.port else None,
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
+            notice=context.marathon.departures.notice,
         )
 
         if self._table.update(self.compute_app_names(), template):

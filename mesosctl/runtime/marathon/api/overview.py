@@ -16,6 +16,7 @@ from collections.abc import Iterator
 
 from aiohttp import hdrs, web
 
+from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
 from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.names import NameRoutes
@@ -54,6 +55,7 @@ class OverviewRoutes:
         warnings = (
             *_list_label_warnings(marathon, spec),
             *marathon.serving.find_warnings(spec),
+            *warn_of_stale_balancers(marathon, spec),
             *(AppWarning(code=WarningCode.NAME, message=problem) for problem in dns.problems),
             *_warn_of_old_secrets(marathon, spec),
             *_warn_of_rolled_back_secrets(marathon, spec),

@@ -126,11 +126,13 @@ RIGHTS: dict[str, frozenset[str]] = {
     "GET /v2/ingress": READ | {"ingress"},
     # An ingress host may report only about itself. The handler checks that.
     "POST /v2/ingress/reports": ADMIN | {"ingress"},
+    "POST /v2/ingress/confirmations": ADMIN | {"ingress"},
     "GET /v2/overview": READ,
     "GET /v2/overview/ports": READ,
     # Marathon passes the caller's credentials on to the Mesos master, which makes its own check.
     "GET /v2/overview/usage": READ,
     "GET /v2/names": READ | {"names"},
+    "POST /v2/names/confirmations": ADMIN | {"names"},
     # The master checks the caller's credentials for these routes too.
     "GET /v2/overview/listeners": READ,
     "GET /v2/logs": READ,

@@ -17,6 +17,7 @@ from mesosctl.runtime.http.server import limit_length
 from mesosctl.runtime.marathon.api import page
 from mesosctl.runtime.marathon.api.apps import Apps
 from mesosctl.runtime.marathon.api.authentication import make_authentication_middleware
+from mesosctl.runtime.marathon.api.balancers import ConfirmationRoutes
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
 from mesosctl.runtime.marathon.api.context import LIMITS_KEY, Context
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, CorsPolicy, forbid_caching, require_json
@@ -61,6 +62,7 @@ _HANDLER_CLASSES = (
     Logs,
     IngressRoutes,
     NameRoutes,
+    ConfirmationRoutes,
     OverviewRoutes,
     System,
     SetAsideRoutes,

@@ -101,6 +101,8 @@ class Purpose(StrEnum):
     HEALTH = "health"
     READINESS = "readiness"
     PORT = "port"
+    BALANCER = "balancer"
+    """A connection to the host of a silent balancer. `app_id` holds the balancer's kind, and `task_id` its host."""
     HOST = "host"
     """A connection to an agent's own port, to see whether the host is up. The probe's `task_id` holds the agent's
     id.

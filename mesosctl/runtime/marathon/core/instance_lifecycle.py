@@ -36,6 +36,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 import msgspec
 
@@ -43,6 +44,7 @@ from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stopping
 from mesosctl.runtime.marathon.core.crashes import Crashes
+from mesosctl.runtime.marathon.core.departures import Departures
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
 from mesosctl.runtime.marathon.core.fallbacks import DEFAULT_STRATEGY, REMEMBER_SECONDS
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
@@ -71,8 +73,6 @@ from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import KILLED_AFTER, label_value
 from mesosctl.shared.marathon_model import Pod, RunSpec
-from mesosctl.shared.marathon_model.ingress import compute_exposure
-from mesosctl.shared.marathon_model.names import vip_labels
 
 _replace = msgspec.structs.replace
 
@@ -149,6 +149,7 @@ class InstanceLifecycle:
         history: Histories,
         replaced: ReplacedTasks,
         sight: HostReachability,
+        departures: Departures,
         definition: Callable[[Instance], RunSpec],
         reconcile_soon: Callable[[], None],
     ) -> None:
@@ -163,7 +164,7 @@ class InstanceLifecycle:
         self._history = history
         self._replaced = replaced
         self._reachability = sight
-        self.kills = KillQueue(options, clock, effects, definition)
+        self.kills = KillQueue(options, clock, effects, departures, definition)
         self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
 
     def resume(self, instance: Instance) -> None:
@@ -269,7 +270,7 @@ class InstanceLifecycle:
             # No agent could confirm the kill, so a deployment would wait for it indefinitely.
             self._give_up(instance, instance.condition)
         else:
-            self.kills.kill(instance)
+            self.kills.kill(instance, is_unhealthy=self._health.healthy(instance) is False)
 
     def on_connected(self) -> None:
         """Resend the kills that the master may have missed, and start the timers of unreachable instances."""
@@ -572,12 +573,6 @@ class InstanceLifecycle:
         return event
 
 
-INGRESS_NOTICE_SECONDS = 2.0
-"""A task is taken out of the load balancer this long before its kill, so that its open requests can finish."""
-_ASSUME_PRESENT_SECONDS = 300.0
-"""The load balancer and the DNS service each count as present for this long after their last request to Marathon."""
-
-
 class KillQueue:
     """Sends kills to the master, a limited number at a time, and repeats each kill until its task has ended.
 
@@ -588,13 +583,18 @@ class KillQueue:
     of the DNS service. Both must stop sending requests before the task is killed. So a task passes through these
     stages, and `on_task_ended` takes the task out of any stage:
 
-        leaving    the ingress and VIPs get time to drop the task; skipped if they send it no requests
+        leaving    `Departures` waits for the balancers to confirm; skipped if they send the task no requests
         waiting    the kill waits until fewer than `options.kill_chunk` kills are under way
         sent       the kill is repeated every `options.kill_retry` seconds, because Mesos may lose it
     """
 
     def __init__(
-        self, options: Options, clock: Clock, effects: MarathonEffects, definition: Callable[[Instance], RunSpec]
+        self,
+        options: Options,
+        clock: Clock,
+        effects: MarathonEffects,
+        departures: Departures,
+        definition: Callable[[Instance], RunSpec],
     ) -> None:
         self._definition = definition
         self._options = options
@@ -607,55 +607,21 @@ class KillQueue:
         The keys are task ids, as in `_waiting`. So a pod's instance appears once for each of its tasks.
         """
         self._repeated: set[str] = set()
-        self._leaving: dict[str, Timer] = {}
-        self._ingress_seen: float | None = None
-        """When the ingress last sent a request to Marathon."""
-        self._names_seen: float | None = None
-        """When the service for DNS names and VIPs last sent a request to Marathon."""
+        self._leaving = departures
 
-    def note_names(self) -> None:
-        """Note that the service for DNS names and VIPs has sent a request, and therefore exists."""
-        self._names_seen = self._clock.monotonic()
-
-    @property
-    def has_names(self) -> bool:
-        """Whether the cluster seems to have the service for DNS names and VIPs."""
-        return self._names_seen is not None and self._clock.monotonic() - self._names_seen < _ASSUME_PRESENT_SECONDS
-
-    def note_ingress(self) -> None:
-        """Note that the ingress has sent a request, and therefore exists."""
-        self._ingress_seen = self._clock.monotonic()
-
-    @property
-    def has_ingress(self) -> bool:
-        return self._ingress_seen is not None and self._clock.monotonic() - self._ingress_seen < _ASSUME_PRESENT_SECONDS
-
-    def kill(self, instance: Instance) -> None:
+    def kill(self, instance: Instance, *, is_unhealthy: bool = False) -> None:
         """Kill the instance's current tasks. Skip any task that is being killed already."""
         # A second request must not shorten the time in which the task leaves the ingress.
         if instance.task_id in self._leaving:
             return
-        if self._is_served(instance) and not self.pending(instance.task_id):
-            self._leaving[instance.task_id] = self._clock.after(INGRESS_NOTICE_SECONDS, lambda: self._enqueue(instance))
+        enqueue = partial(self._enqueue, instance)
+        if not self.pending(instance.task_id) and self._leaving.begin(instance, enqueue, is_unhealthy=is_unhealthy):
             # The ingress and the DNS service follow Marathon's events. This event prompts them to drop the task.
             self._effects.publish(events.add_timestamp(events.instance_changed(instance), self._clock.now()))
         else:
             self._enqueue(instance)
 
-    def _is_served(self, instance: Instance) -> bool:
-        """Return whether the ingress or a VIP may be sending requests to the instance."""
-        if instance.condition is not Condition.RUNNING:
-            return False
-        if self.has_names:
-            vips, _ = vip_labels(instance.app)
-            if vips:
-                return True
-        if not self.has_ingress or isinstance(instance.app, Pod):
-            return False
-        return bool(compute_exposure(instance.app).routes)
-
     def _enqueue(self, instance: Instance) -> None:
-        self._leaving.pop(instance.task_id, None)
         for task in instance.tasks:
             if task.id not in self._sent and not task.condition.terminal:
                 self._waiting.put(instance.app_id, task.id, instance)
@@ -669,8 +635,7 @@ class KillQueue:
         """Cancel the kill of a task that has ended or was given up, which makes room for the next kill."""
         self._waiting.discard(task_id)
         self._repeated.discard(task_id)
-        if timer := self._leaving.pop(task_id, None):
-            timer.cancel()
+        self._leaving.cancel(task_id)
         if sent := self._sent.pop(task_id, None):
             _, repeat_timer = sent
             repeat_timer.cancel()

@@ -26,6 +26,7 @@ from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
 from mesosctl.runtime.marathon.core.crashes import Crashes
+from mesosctl.runtime.marathon.core.departures import Departures, ServingTask
 from mesosctl.runtime.marathon.core.deployments import (
     Deployments,
     LockedError,
@@ -95,6 +96,7 @@ from mesosctl.shared.marathon_model import (
     validate_group,
     with_instances,
 )
+from mesosctl.shared.marathon_model.answers.balancers import BalancerKind
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
@@ -172,7 +174,10 @@ class Marathon:
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
 
         self.routes = RouteTable(self)
-        self.serving = Serving(clock, self, self.routes)
+        self.departures = Departures(clock, effects, lambda: self.serving.get_ingress_settings())
+        self.serving: Serving = Serving(
+            clock, self, self.routes, self.departures.balancers[BalancerKind.INGRESS].is_late
+        )
         self.agents = AgentWatch(clock, effects, self._instances, self._reachability)
         self._diagnoser = Diagnoser(
             clock,
@@ -201,6 +206,7 @@ class Marathon:
             self.history,
             self._replaced,
             self._reachability,
+            self.departures,
             self._choose_definition,
             self._queue.run_soon,
         )
@@ -243,6 +249,7 @@ class Marathon:
         self._instances.load(instances)
         self._replaced.load(filter(is_record, snapshot.instances))
         self.jobs.start(snapshot.jobs)
+        self.departures.take_over(snapshot)
 
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
@@ -365,22 +372,30 @@ class Marathon:
             return running + lost
         return running
 
-    def note_ingress(self) -> None:
-        """Note that the cluster has an ingress. Tasks are then taken out of the ingress before they are killed."""
-        self._lifecycle.kills.note_ingress()
+    def note_ingress(self, host: str | None = None) -> None:
+        """Note that an ingress has asked for its routes. `host` is None if that ingress cannot confirm."""
+        self.departures.note_poll(BalancerKind.INGRESS, host)
 
     @property
     def has_ingress(self) -> bool:
-        return self._lifecycle.kills.has_ingress
+        return self.departures.balancers[BalancerKind.INGRESS].are_present
 
-    def note_names(self) -> None:
-        """Note that the cluster has DNS names and VIPs. Tasks are then taken out of the VIPs before they are killed."""
-        self._lifecycle.kills.note_names()
+    def note_names(self, host: str | None = None) -> None:
+        """Note that an agent has asked for the DNS names and VIPs. `host` is None if it cannot confirm."""
+        self.departures.note_poll(BalancerKind.NAMES, host)
 
     @property
     def has_names(self) -> bool:
         """Whether the cluster has DNS names and VIPs."""
-        return self._lifecycle.kills.has_names
+        return self.departures.balancers[BalancerKind.NAMES].are_present
+
+    def find_stale_balancers(self, app: RunSpec) -> list[tuple[BalancerKind, str]]:
+        """Return the kind and the host of each live balancer that routes only to old tasks of the app."""
+        serving = []
+        for instance in filter(self._health_view.serves, self.instances(app.id)):
+            passed_at = [result.first_success for result in self.health(instance) if result and result.first_success]
+            serving.append(ServingTask(running_since=instance.since, ready_since=max([instance.since, *passed_at])))
+        return list(self.departures.find_stale_hosts(app, serving))
 
     def diagnose(self, app: RunSpec) -> Diagnosis:
         """Return the status of an app or a pod, together with the cause of that status."""
@@ -536,6 +551,9 @@ class Marathon:
                 self._readiness.handle_probe_result(probe, result)
             case Purpose.PORT:
                 self.ports.handle_probe_result(probe, result)
+            case Purpose.BALANCER:
+                balancers = self.departures.balancers[BalancerKind(probe.app_id)]
+                balancers.record_probe_result(probe.task_id, is_live=result.connected)
             case Purpose.HOST:
                 self._reachability.handle_probe_result(probe, result)
         self._queue.run_soon()
@@ -694,6 +712,7 @@ class Marathon:
     def _on_app_removed(self, app_id: str) -> None:
         """Clean up after an app that was removed, now that its last instance is gone."""
         self._launcher.forget(app_id)
+        self.departures.forget_app(app_id)
         for record in self._replaced.list_by_app(app_id):
             self._replaced.drop(record)
         self._effects.persist((LastFailureChanged(app_id, None),), lambda: None)

@@ -118,7 +118,9 @@ class RouteTable:
 
         upstreams = tuple(sorted(self._list_upstreams(layout), key=lambda upstream: upstream.task))
         revision = RouteRevision(
-            layout=_compute_digest(layout), tasks=_compute_digest(upstreams), probed=_is_probed(app_routes.app, layout)
+            layout=_compute_digest(layout),
+            tasks=_compute_digest(upstreams),
+            probed=is_known_to_listen(app_routes.app, layout),
         )
         return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
 
@@ -182,7 +184,7 @@ def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
     return not has_labels(app), configured_at, app.id
 
 
-def _is_probed(app: App, route: IngressRoute) -> bool:
+def is_known_to_listen(app: App, route: IngressRoute) -> bool:
     """Return whether the ingress should test the route's port, because the app is known to listen there.
 
     Evidence for that is a health check of the port (`route.checked`), an ingress label, or a container port. Merely

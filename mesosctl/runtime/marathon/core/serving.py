@@ -16,7 +16,7 @@ leader receives new reports within seconds.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -91,7 +91,11 @@ class _Port(NamedTuple):
 class Serving:
     """Keeps the reports of the ingress hosts, and derives the state of each app's URLs from them."""
 
-    def __init__(self, clock: Clock, workloads: RouteSource, routes: RouteTable) -> None:
+    def __init__(
+        self, clock: Clock, workloads: RouteSource, routes: RouteTable, is_late: Callable[[str], bool]
+    ) -> None:
+        """`is_late` tells whether Marathon has given up waiting for an ingress host to drop a task."""
+        self._is_late = is_late
         self._clock = clock
         self._workloads = workloads
         self._routes = routes
@@ -282,6 +286,10 @@ class Serving:
         report = self._received[host].report
         applied, desired = report.revisions.get(port.key), port.live.revision
         catching_up = _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, f"waiting for the ingress on {host}", (host,))
+        if self._is_late(host):
+            # The app is not at fault, so its release must not time out and be rolled back.
+            message = f"the ingress on {host} does not apply changes"
+            catching_up = _Finding(UrlState.UNKNOWN, UrlReason.STALE_REPORT, message, (host,))
         if applied is None or applied.layout != desired.layout:
             if report.refusal:
                 message = f"the ingress on {host} cannot change its routes: {report.refusal}"

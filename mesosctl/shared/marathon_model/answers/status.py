@@ -148,6 +148,8 @@ class WarningCode(StrEnum):
     """An ingress host reaches only some of the tasks."""
     LOOPBACK_ONLY = "loopback-only"
     """A task listens only at a loopback address, so nothing but the ingress on its own host reaches it."""
+    STALE_BALANCER = "stale-balancer"
+    """The ingress or a VIP on a live host routes only to tasks that have been replaced."""
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"
