@@ -132,7 +132,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             with suppress(NotFound):
                 deployment = specs.destroy(connection.marathon, change.before, force=self.force)
                 release.tracker.follow([change.id], deployment, f"destroy {change.id}", Reached.DESTROYED)
-        return release.tracker.outcome
+        return release.tracker.conclude()
 
     def _make_jobs_operation(self) -> ApplyJobs:
         return ApplyJobs(definitions=self.jobs, accepted=self.accepted, command="app apply")

@@ -83,7 +83,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             else:
                 deployment = specs.destroy(marathon, target.contents[0], force=force)
             tracker.follow(ids, deployment, f"destroy {target.id}", Reached.DESTROYED)
-        return tracker.outcome
+        return tracker.conclude()
 
     def _fetch_contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
         """Return the definition of the app or pod `id`, or the definitions of all apps and pods in the group `id`."""

@@ -17,7 +17,7 @@ from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.inspection.apps.waits import Wait
 from mesosctl.operations.apps.jobs import JobApplied
 from mesosctl.operations.apps.secret_undo import SecretRollback
-from mesosctl.shared.marathon_model.answers.status import WarningCode
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.support.frozen import frozen
 
 
@@ -140,13 +140,18 @@ class AppReport:
     """Set if the app does not listen where its definition says."""
 
     @property
+    def stale_balancer_warnings(self) -> list[AppWarning]:
+        return [warning for warning in self.access.warnings if warning.code == WarningCode.STALE_BALANCER]
+
+    @property
     def works(self) -> bool:
         """Whether the app is known to run, and to be served at every URL that its definition asks for."""
         # `access.unconfirmed` has the URLs that could not be confirmed to work, and `access.unserved` those that are
         # known not to be served.
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
         lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
-        return not (self.doubts or self.access.unserved or is_unconfirmed or lacks_certificate)
+        is_unserved = self.access.unserved or self.stale_balancer_warnings
+        return not (self.doubts or is_unserved or is_unconfirmed or lacks_certificate)
 
 
 @frozen(kw_only=True)

@@ -51,7 +51,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
         title = f"kill {instance.task} on {instance.host}"
         # The kill starts no deployment, hence None. Wait until the app is ready without the killed tasks.
         tracker.follow([change.id], None, title, Reached.READY, killed_tasks=instance.tasks)
-        return tracker.outcome
+        return tracker.conclude()
 
 
 def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
@@ -83,4 +83,4 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         ids = [change.id for change in plan.changes]
         tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=ids)
         tracker.follow(ids, None, f"wait for {', '.join(ids)}", Reached.READY)
-        return tracker.outcome
+        return tracker.conclude()

@@ -102,7 +102,7 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
             if isinstance(error, DeploymentReplaced) or not self.rolls_back:
                 raise
             raise _roll_back_restart(plan, tracker, deployment, error) from None
-        return tracker.outcome
+        return tracker.conclude()
 
 
 def _roll_back_restart(

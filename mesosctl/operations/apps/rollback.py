@@ -119,7 +119,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
                 f"version {plan.version} does not work either; see: {connection.format_command(f'history {change.id}')}"
             )
             raise MesosctlError(error.what, fix=fix) from None
-        return tracker.outcome
+        return tracker.conclude()
 
 
 def _is_undone_by_cancelling(
@@ -211,7 +211,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
             tracker.follow(restored, rollback, f"roll back {', '.join(restored)}", Reached.ROLLED_BACK)
         if destroyed:
             tracker.follow(destroyed, rollback, f"destroy {', '.join(destroyed)}", Reached.DESTROYED)
-        return tracker.outcome
+        return tracker.conclude()
 
     def _predict_effect(self, deployment: DeploymentAnswer, id: str) -> ChangeKind:
         """Return what cancelling the deployment does to the app or pod with this id."""

@@ -163,7 +163,7 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         release.deploy()
         if self.options.wait:
             release.await_unchanged(Reached.RUNNING, reports_working_apps=True)
-        return release.tracker.outcome
+        return release.tracker.conclude()
 
 
 def _compare_with_existing(present: Definition, desired: Definition) -> SpecChange:

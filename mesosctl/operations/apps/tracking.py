@@ -15,6 +15,7 @@ from dataclasses import replace
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState, Instance
+from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.access import fetch_app_access
 from mesosctl.inspection.apps.causes.cause import Cause
 from mesosctl.inspection.apps.causes.finder import CauseFinder
@@ -98,9 +99,17 @@ class DeploymentTracker:
         self.last = Snapshot({})
         """The latest snapshot of the apps."""
 
-    @property
-    def outcome(self) -> AppsOutcome:
-        """The reports that have been emitted so far."""
+    def conclude(self) -> AppsOutcome:
+        """Return the emitted reports, or raise MesosctlError if a live host still routes only to an app's old tasks.
+
+        That error causes no rollback, because the host would not learn of the restored tasks either.
+        """
+        stale = [(report.id, warning) for report in self._reports for warning in report.stale_balancer_warnings]
+        if stale:
+            lines = [f"{id}: {warning.message}" for id, warning in stale]
+            fixes = dict.fromkeys(warning.fix for _, warning in stale)
+            what = "\n  ".join([*lines, "The new tasks are running, and nothing was rolled back."])
+            raise MesosctlError(what, fix="\n  ".join(fixes))
         return tuple(self._reports)
 
     def follow(
@@ -265,7 +274,7 @@ class DeploymentTracker:
         return format_snippet([self.connection.format_command(f"update {id} --force {cause.format_assignments()}")])
 
     def report(self, ids: Sequence[str], target_state: Reached) -> None:
-        """Emit a report on each of these apps, with its state and how to reach it, and add the report to `outcome`."""
+        """Emit a report on each of these apps, with its state and how to reach it, and keep it for `conclude`."""
         for id in ids:
             report = AppReport(id=id, reached=target_state)
             if app := self.last.apps.get(id):

@@ -112,7 +112,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         except ReleaseFailed as error:
             undo = f"the change stays in place; to undo it, run: {connection.format_command(f'rollback {change.id}')}"
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, undo)))) from None
-        return tracker.outcome
+        return tracker.conclude()
 
     def _get_file_argument(self) -> str | None:
         """Return the file among the arguments, or None.
@@ -156,4 +156,4 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force)
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED
         tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached)
-        return tracker.outcome
+        return tracker.conclude()
