@@ -211,7 +211,7 @@ def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts
         # conflict.
         return True
     in_own_container = holder.place == "container" and holder.program == service and service in facts.running
-    return service in installed and (unit == service or in_own_container)
+    return service in installed and (unit in (service, f"{service}-haproxy") or in_own_container)
 
 
 def _find_foreign_listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:

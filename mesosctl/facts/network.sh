@@ -50,7 +50,9 @@ fi
 if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /proc/net/udp /proc/net/udp6; }; then
 	ss -Hlntup 'sport = :53' 2>/dev/null | while read -r _ _ _ _ _local _ _users; do
 		_pid=${_users#*pid=}
-		grep -qs '/mesos-names\.service$' "/proc/${_pid%%,*}/cgroup" || tell name_server "$_local $_users"
+		# systemd holds the resolver's sockets
+		case $_users in *,pid=1,*) ! grep -qsxF "ListenStream=$_local" /run/systemd/system/mesos-names-resolver.socket || continue ;; esac
+		grep -qsE '/mesos-names(-[a-z]+)?\.service$' "/proc/${_pid%%,*}/cgroup" || tell name_server "$_local $_users"
 	done
 fi
 if [ -n "$new_bridge" ]; then

@@ -9,9 +9,11 @@ has_unit() {
 	return 1
 }
 
-# holds_port SERVICE PORT: whether a process of the unit listens there. Linux tells a socket's inode from 5.14 on.
+# holds_port SERVICE PORT: whether a process of the unit, or of its HAProxy's unit, listens there.
+# Linux tells a socket's inode from 5.14 on.
 holds_port() {
-	for _group in /sys/fs/cgroup/system.slice/"$1".service /sys/fs/cgroup/systemd/system.slice/"$1".service; do
+	for _group in /sys/fs/cgroup/system.slice/"$1".service /sys/fs/cgroup/systemd/system.slice/"$1".service \
+		/sys/fs/cgroup/*.slice/"$1"-haproxy.service /sys/fs/cgroup/systemd/*.slice/"$1"-haproxy.service; do
 		[ -d "$_group" ] || continue
 		for _file in "$_group"/cgroup.procs "$_group"/*/cgroup.procs; do
 			while read -r _pid; do

@@ -40,9 +40,12 @@ recent() {
 	fi
 }
 
-# of_unit ARGUMENTS…: what the journal has of the unit.
+# of_unit ARGUMENTS…: what the journal has of the unit, and of the units in which a controller runs its programs.
 of_unit() {
 	command -v journalctl >/dev/null || return
+	case $unit in
+	mesos-ingress | mesos-names) set -- "$@" --unit="$unit-haproxy" --unit="$unit-unbound" --unit="$unit-resolver" --unit="$unit-resolver.socket" ;;
+	esac
 	journalctl --quiet --no-pager --output=short-unix --unit="$unit.service" --lines="$count" ${since:+--since="@$since"} "$@" 2>/dev/null
 }
 

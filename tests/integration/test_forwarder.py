@@ -89,7 +89,9 @@ async def forwarding():
         zones=("own.example",), authority=ADDRESSES[0], port=53, clients={"127.0.0.2/32": ADDRESSES[1:2]}
     )
     loop = asyncio.get_running_loop()
-    transport, _ = await loop.create_datagram_endpoint(lambda: DnsForwarder(rules), ("127.0.53.1", 53))
+    datagrams = socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+    datagrams.bind(("127.0.53.1", 53))
+    loop.add_reader(datagrams, DnsForwarder(lambda: rules).receive_datagram, datagrams)
 
     async def ask(source, *packets):
         """The code of the first reply."""
@@ -102,7 +104,8 @@ async def forwarding():
     try:
         yield ask
     finally:
-        transport.close()
+        loop.remove_reader(datagrams)
+        datagrams.close()
 
 
 def test_strangers_are_refused_and_malformed_packets_go_nowhere(start):

@@ -80,9 +80,12 @@ class Site:
         assert self.process.wait(60) == 0
 
     def kill_leftovers(self):
-        """The forwarder outlasts the controller."""
+        """HAProxy outlasts the controller while it has connections."""
         with suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
+
+    def signal_unbound(self, number):
+        subprocess.run(["pkill", f"-{number:d}", "--parent", str(self.process.pid), "--exact", "unbound"], check=True)
 
     def status(self):
         return json.loads((self.folder / "run" / "status.json").read_text())
@@ -188,8 +191,23 @@ def test_names_and_vips_follow_marathon_and_outlive_it(site):
         assert "fixed addresses are not supported" in site.status()["problems"][0]
         assert echoes(pooled)
 
+        site.signal_unbound(signal.SIGKILL)
+        assert site.ask(VIP) == [vip[0]]
+        site.signal_unbound(signal.SIGSTOP)
+        assert site.ask(VIP) == [vip[0]]
+
+        site.process.kill()
+        site.process.wait()
+        assert (site.ask(VIP), connects(vip)) == ([vip[0]], True)
+        assert RESOLVER in (site.folder / "run" / "tasks" / "host.conf").read_text()
+        (site.folder / "run" / "status.json").unlink()
+        site.start()
+        assert (site.ask(VIP), connects(vip), echoes(pooled)) == ([vip[0]], True, True)
+
         site.stop()
-        assert site.ask("www.corp.test") == ["192.0.2.7"]  # for programs that have not read resolv.conf again
+        eventually(lambda: not connects(vip))
+        with pytest.raises(ConnectionRefusedError):
+            site.ask("www.corp.test")
         assert RESOLVER not in (site.folder / "run" / "tasks" / "host.conf").read_text()
         settings = json.loads((site.folder / "settings.json").read_text())
         settings["marathons"] = [f"http://127.0.0.1:{free_port()}"]

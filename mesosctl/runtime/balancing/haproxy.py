@@ -17,10 +17,14 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from mesosctl.runtime.atomic_files import write_atomically
+from mesosctl.runtime.balancing.backends import ServerSlot
+from mesosctl.runtime.balancing.programs import ProgramSpec, Supervisor
 
 START_SECONDS = 60
 STOP_SECONDS = 20
 """How long open connections get to finish when HAProxy is stopped."""
+_HUNG_SECONDS = 20
+"""How long an HAProxy that is found running may take to answer, before it is replaced."""
 _MASTER, _WORKER = "master.sock", "worker.sock"
 _POLL_SECONDS = 0.02
 _PROBE_SECONDS = 1.0
@@ -38,6 +42,9 @@ _DOWN_SERVER = re.compile(r"(?m)^\d+ (\S+) \d+ (\S+) \S+ 0 ")
 
 The columns are the backend's id and name, the server's id, name and address, and its state.
 """
+_SLOT = re.compile(r"(?m)^\d+ (\S+) \d+ s\d+ (\S+) \d+ (\d+) (?:\S+ ){11}(\d+) ")
+"""Matches a slot in the same output, and captures its backend, address, administrative flags and port."""
+_IN_MAINTENANCE = 0x01
 
 
 class HaproxyError(Exception):
@@ -47,6 +54,7 @@ class HaproxyError(Exception):
 class _Processes(NamedTuple):
     """The master's answer to `show proc`."""
 
+    master: int
     reloads: int
     """How many reloads the master has begun."""
     workers: list[int]
@@ -77,26 +85,46 @@ class HaproxyPaths(Protocol):
 
 
 class Haproxy:
-    """One HAProxy master process with its workers. The first `load` starts it."""
+    """One HAProxy master process with its workers. `load` starts it, unless it is running already."""
 
-    def __init__(self, settings: HaproxyPaths) -> None:
-        self._program = settings.haproxy
+    def __init__(
+        self, settings: HaproxyPaths, supervisor: Supervisor | None = None, stop_seconds: int | None = STOP_SECONDS
+    ) -> None:
+        self._executable = settings.haproxy
         self._folder = Path(settings.run_dir)
         self._file = self._folder / "haproxy.cfg"
-        self._process: asyncio.subprocess.Process | None = None
+        # -W selects master-worker mode, and -S opens the master's socket.
+        command = (settings.haproxy, "-W", "-S", f"{self._folder / _MASTER},mode,600", "-f", str(self._file))
+        spec = ProgramSpec("haproxy", command, stop_signal=signal.SIGUSR1, stop_seconds=stop_seconds)
+        self._program = (supervisor or Supervisor()).add(spec)
         self._current_worker_pid: int | None = None
         """The pid of the worker that serves the most recently loaded configuration."""
 
     @property
     def has_exited(self) -> bool:
-        return self._process is not None and self._process.returncode is not None
+        """Whether HAProxy needs a `load` because it has exited. systemd restarts it, but with outdated slots."""
+        return self._program.has_exited
+
+    async def find_worker(self) -> int | None:
+        """Return the pid of the worker that accepts connections now, whoever has started it."""
+        return _parse_pid(await self._send_command(_WORKER, "show info"))
+
+    async def read_slots(self) -> dict[str, list[ServerSlot]]:
+        """Return the slots of each backend of the running HAProxy.
+
+        A new controller must leave each task in its slot, because old workers get the same commands as the new one.
+        """
+        slots: dict[str, list[ServerSlot]] = {}
+        for backend, host, flags, port in _SLOT.findall(await self._send_command(_WORKER, "show servers state") or ""):
+            slots.setdefault(backend, []).append(None if int(flags) & _IN_MAINTENANCE else (host, int(port)))
+        return slots
 
     async def check_configuration(self, configuration: str) -> str:
         """Have HAProxy validate a configuration. Return its error message, or "" if the configuration is valid."""
         candidate = self._folder / "candidate.cfg"
         candidate.write_text(configuration)
         check = await asyncio.create_subprocess_exec(
-            self._program, "-c", "-f", candidate, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+            self._executable, "-c", "-f", candidate, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
         )
         output = (await check.communicate())[0].decode(errors="replace")
 
@@ -146,27 +174,37 @@ class Haproxy:
         return set(_DOWN_SERVER.findall(table))
 
     async def stop(self) -> None:
-        """Stop HAProxy gracefully, and terminate it if its connections are still open after `STOP_SECONDS`."""
-        if not self._process or self.has_exited:
-            return
-        self._process.send_signal(signal.SIGUSR1)
-        try:
-            await asyncio.wait_for(self._process.wait(), STOP_SECONDS)
-        except TimeoutError:
-            with contextlib.suppress(ProcessLookupError):
-                self._process.terminate()
-            await self._process.wait()
+        """Close HAProxy's ports, and give the open connections `stop_seconds` to finish."""
+        await self._program.stop()
 
     async def _begin_load(self) -> _Processes:
         """Start HAProxy, or signal it to reload. Return its reload count and its workers from before that."""
-        if not self._process:
-            # -W selects master-worker mode, and -S opens the master's socket.
-            master = f"{self._folder}/{_MASTER},mode,600"
-            self._process = await asyncio.create_subprocess_exec(self._program, "-W", "-S", master, "-f", self._file)
-            return _Processes(reloads=0, workers=[])
-        before = await self._wait_for_master()
-        self._process.send_signal(signal.SIGUSR2)
-        return before
+        if self._program.is_running or await self._attach():
+            before = await self._wait_for_master()
+            self._program.send_signal(signal.SIGUSR2)
+            return before
+
+        # The child of a killed controller may still have the ports. -x takes over its sockets, and -sf tells it to exit
+        # after its last connection.
+        orphan = await self._query_processes()
+        if orphan and await self.find_worker() and not await self._program.attach():
+            await self._program.start("-x", str(self._folder / _WORKER), "-sf", str(orphan.master))
+        else:
+            await self._program.start()
+        return _Processes(master=0, reloads=0, workers=[])
+
+    async def _attach(self) -> bool:
+        """Return whether systemd runs an HAProxy that is ready for a reload. One that hangs is killed."""
+        if not await self._program.attach():
+            return False
+        try:
+            async with asyncio.timeout(_HUNG_SECONDS):
+                processes = await self._wait_for_master()
+                await self._wait_for_new_worker(processes._replace(workers=[]))
+        except (TimeoutError, HaproxyError):
+            await self._program.kill()
+            return False
+        return True
 
     async def _wait_for_new_worker(self, before: _Processes) -> int:
         """Wait until a worker that is not in `before` is serving, and return its pid.
@@ -195,7 +233,7 @@ class Haproxy:
 
     async def _wait_for_master(self) -> _Processes:
         """Wait until the master answers, and return its process list. Raises HaproxyError if it has exited."""
-        while not (processes := await self._query_processes()):
+        while not (processes := await self._query_processes()) or processes.master != self._program.pid:
             if self.has_exited:
                 raise HaproxyError(_NOT_LOADED)
             await asyncio.sleep(_POLL_SECONDS)
@@ -205,12 +243,10 @@ class Haproxy:
         """Ask the master for its process list. Return None while it is starting or reloading."""
         table = await self._send_command(_MASTER, "show proc") or ""
         master = _MASTER_LINE.search(table)
-        if not master or not self._process:
+        if not master:
             return None
         master_pid, reloads = map(int, master.groups())
-        if master_pid != self._process.pid:
-            return None
-        return _Processes(reloads, workers=[int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
+        return _Processes(master_pid, reloads, workers=[int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
 
     async def _send_command(self, socket_name: str, line: str, seconds: float = 10) -> str | None:
         """Send a line to the master's or the worker's socket. Return the reply, or None if none comes in time."""

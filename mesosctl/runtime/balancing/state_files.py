@@ -21,6 +21,11 @@ T = TypeVar("T")
 
 STATUS_FILE = "status.json"
 """The name of the status file in the service's `run_dir`. `mesosctl status` reads it."""
+FRESH_ANSWER_SECONDS = 3
+"""How long a restarted controller waits for Marathon before it uses its stored answer.
+
+The stored answer may be older than what the running programs serve.
+"""
 
 
 class StatusWriter:

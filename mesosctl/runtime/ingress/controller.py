@@ -31,8 +31,9 @@ from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.balancing.slots import assign_slots, build_slot_commands, find_down_addresses
-from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
-from mesosctl.runtime.ingress import certificate_list, proofs
+from mesosctl.runtime.balancing.state_files import FRESH_ANSWER_SECONDS, STATUS_FILE, StatusWriter
+from mesosctl.runtime.balancing.units import choose_supervisor
+from mesosctl.runtime.ingress import certificate_list, listeners, proofs
 from mesosctl.runtime.ingress.acme.challenges import ChallengeServer
 from mesosctl.runtime.ingress.acme.dehydrated import Dehydrated
 from mesosctl.runtime.ingress.acme.renewal import CertificateRenewal
@@ -62,7 +63,7 @@ class _ProxyState(Enum):
 
 
 class IngressController:
-    """Runs HAProxy, and updates it after every change of the routes, the settings or the certificates."""
+    """Updates HAProxy after every change of the routes, the settings or the certificates."""
 
     def __init__(self, settings_file: Path) -> None:
         self._settings_file = settings_file
@@ -79,7 +80,8 @@ class IngressController:
         self._findings = IngressFindings(self._changed)
         """Tests the served host names and the connections to the tasks, and keeps the results."""
 
-        self._haproxy = Haproxy(self._settings)
+        self._supervisor = choose_supervisor(self._settings.run_dir)
+        self._haproxy = Haproxy(self._settings, self._supervisor)
         self._acme_client = Dehydrated()
         self._renewal = CertificateRenewal(self._settings.acme_dir, self._acme_client.order, self._changed)
         self._planner = Planner(self._renewal.select_names)
@@ -107,6 +109,7 @@ class IngressController:
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
 
+        await self._supervisor.install()
         # Try a small configuration that uses the option. `check_configuration` returns an error message, or "" if
         # HAProxy accepts the configuration.
         self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TEST_CONFIGURATION)
@@ -117,9 +120,11 @@ class IngressController:
         """Update HAProxy after each change and once a second, until the controller is stopped."""
         helpers = [keep_running(self._feed.follow), keep_running(self._reporter.run)]
         try:
+            await self._resume()
             while not self._is_stopping:
                 if self._haproxy.has_exited:
-                    raise HaproxyError("HAProxy has exited")
+                    log.warning("HAProxy has exited")
+                    self._state = _ProxyState.UNCERTAIN
                 self._changed.clear()
                 await self._update_once()
                 # Changed files and freed ports cause no event, so poll for them.
@@ -130,7 +135,15 @@ class IngressController:
                 helper.cancel()
             self._findings.stop()
             await self._renewal.stop()
-            await self._haproxy.stop()
+            if await self._supervisor.is_final_stop():
+                await self._haproxy.stop()
+
+    async def _resume(self) -> None:
+        """Prepare to continue the work of an earlier controller, if its HAProxy still serves."""
+        if worker := await self._haproxy.find_worker():
+            self._planner.inherit(listeners.list_ports_of(worker), await self._haproxy.read_slots())
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), FRESH_ANSWER_SECONDS)
 
     def _stop(self) -> None:
         self._is_stopping = True

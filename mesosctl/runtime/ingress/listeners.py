@@ -63,6 +63,12 @@ def describe_listener(port: int) -> str:
     return "another program"
 
 
+def list_ports_of(pid: int) -> set[int]:
+    """Return the TCP ports on which a process listens."""
+    links = set(map(_read_descriptor_link, Path(f"/proc/{pid}/fd").glob("*")))
+    return {listening.port for listening in _read_listening_sockets() if f"socket:[{listening.inode}]" in links}
+
+
 def listening_addresses() -> set[tuple[str, int]]:
     """Return the address and the port of each listening TCP socket of this host."""
     return {(listening.address, listening.port) for listening in _read_listening_sockets()}

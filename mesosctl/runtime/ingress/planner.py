@@ -11,12 +11,12 @@ routes in `faults`, and all other problems in `troubles`.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
+from mesosctl.runtime.balancing.backends import ProxyBackend, ServerSlot, backend_name
 from mesosctl.runtime.balancing.slots import assign_slots
 from mesosctl.runtime.ingress import certificate_list, listeners
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice, ServerCertificate
@@ -42,6 +42,12 @@ class Planner:
         """The routes (without their tasks) and certificates that HAProxy refuses to load, each with its reason."""
         self.port_holders: dict[int, str] = {}
         """For each port that the ingress needs but cannot open, a description of the program that occupies it."""
+        self._inherited_ports: set[int] = set()
+        self._inherited_slots: Mapping[str, Sequence[ServerSlot]] = {}
+
+    def inherit(self, ports: set[int], slots: Mapping[str, Sequence[ServerSlot]]) -> None:
+        """Base the first plan on the ports and slots of an HAProxy that an earlier controller has configured."""
+        self._inherited_ports, self._inherited_slots = ports, slots
 
     def make_plan(
         self, settings: IngressSettings, from_marathon: MarathonRoutes, running: ProxyPlan | None
@@ -51,9 +57,11 @@ class Planner:
         `running` is the plan that HAProxy serves now. The ports that HAProxy itself has open do not count as occupied,
         and tasks that are already served keep their slots.
         """
-        own_ports = running.listening if running else set()
+        own_ports = running.listening if running else self._inherited_ports
         ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), own_ports)
-        current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
+        current_slots = (
+            {backend.name: backend.slots for backend in running.backends} if running else self._inherited_slots
+        )
         # These rules say which routes this ingress serves, and which of them are public.
         access_rules = settings.facts
         original_routes = {(route.app, route.index): route for route in from_marathon.routes}

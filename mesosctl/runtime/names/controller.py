@@ -1,6 +1,7 @@
 """The main program of mesos-names, the service on each agent host that gives apps DNS names and virtual IPs (VIPs).
 
-A VIP is one fixed address for all the tasks of an app. This program, the *controller*, starts three others:
+A VIP is one fixed address for all the tasks of an app. This program, the *controller*, configures three others,
+which keep serving while it restarts:
 
 - The DNS forwarder receives the DNS queries of Mesos tasks. It is also called the *resolver*.
 - unbound, a DNS server, holds the cluster's DNS records.
@@ -23,7 +24,6 @@ import itertools
 import logging
 import os
 import signal
-import socket
 from collections.abc import Awaitable, Iterator
 from pathlib import Path
 from typing import NoReturn
@@ -31,14 +31,16 @@ from typing import NoReturn
 import msgspec
 
 from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError
-from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
-from mesosctl.runtime.names import namespaces, records, resolv_conf, unbound
+from mesosctl.runtime.balancing.programs import notify_systemd
+from mesosctl.runtime.balancing.state_files import FRESH_ANSWER_SECONDS, STATUS_FILE, StatusWriter
+from mesosctl.runtime.balancing.units import choose_supervisor
+from mesosctl.runtime.names import namespaces, published, records, resolv_conf, unbound
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
 from mesosctl.runtime.names.network_watch import NetworkWatch
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.systemd_resolved import DomainRegistration
-from mesosctl.runtime.names.unbound import CONFIGURATION, Unbound, UnboundError
+from mesosctl.runtime.names.unbound import Unbound, UnboundError
 from mesosctl.runtime.names.vips import VipBalancer, assign_addresses, probe_address
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.shared.marathon_model.names import VIP_DOMAIN, NamedApp
@@ -56,7 +58,7 @@ _FileIdentity = tuple[int, int]
 
 
 class NamesController:
-    """Runs the forwarder, unbound and HAProxy, and keeps their configuration up to date."""
+    """Keeps the configuration of the forwarder, unbound and HAProxy up to date."""
 
     def __init__(self, settings_file: Path) -> None:
         self._settings_file = settings_file
@@ -68,8 +70,9 @@ class NamesController:
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
         """Polls Marathon. `_feed.known` has the latest apps and leaders, and the addresses of hosts and VIPs."""
-        self._unbound, self._balancer = Unbound(settings), VipBalancer(settings)
-        self._forwarder = ForwarderProcess(settings.address, settings.port)
+        self._supervisor = supervisor = choose_supervisor(settings.run_dir)
+        self._unbound, self._balancer = Unbound(settings, supervisor), VipBalancer(settings, supervisor)
+        self._forwarder = ForwarderProcess(settings, supervisor)
         self._registration = DomainRegistration(settings)
         """Keeps the cluster's domains registered with systemd-resolved."""
         self._network = NetworkWatch(settings, script=settings_file.with_name("network"))
@@ -80,8 +83,8 @@ class NamesController:
         self._inputs_of_cached_records: tuple[dict[str, str], NamesSettings, list[str]] | None = None
         """The host addresses, settings and unresolved hosts that were used to build `_records_by_app`."""
 
-        self._is_serving = False
-        """Whether the resolver answers, so that tasks should use it."""
+        self._is_serving = Path(settings.run_dir, published.FOLDER, published.SERVING).exists()
+        """Whether tasks use the resolver. Only a deliberate stop ends that: other servers would deny our names."""
         self._unreachable_tasks: set[Upstream] = set()
         self._state_at_last_mount: tuple[bool, _FileIdentity | None] | None = None
         """The value of `_is_serving` and the identity of the host's resolv.conf when the tasks' mounts were last
@@ -104,17 +107,12 @@ class NamesController:
 
         loops: list[asyncio.Task[object]] = []
         try:
-            # Tasks use the host's own DNS servers until the resolver is up.
-            self._publish_resolv_conf()
-            _stop_leftover_programs(self._settings.run_dir)
-            await self._unbound.serve(self._build_records())
-            await self._forwarder.serve(self._build_forwarding_rules())
-            self._is_serving = True
-            self._publish_resolv_conf()
-            _notify_systemd(b"READY=1")
+            loops += map(asyncio.create_task, (self._feed.follow(), self._unbound.kill_when_hung()))
+            await self._start_serving()
+            notify_systemd(os.environ.get("MESOS_NOTIFY_SOCKET", ""), b"READY=1")
             self._changed.set()
 
-            following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
+            following = (self._feed.look_up_hosts(), self._keep_updated())
             watching = (
                 self._watch_files_and_programs(),
                 self._monitor_health(),
@@ -133,13 +131,35 @@ class NamesController:
 
             for loop_task in loops:
                 loop_task.cancel()
-            self._is_serving = False
             with contextlib.suppress(OSError):
-                self._publish_resolv_conf()
                 Path(self._settings.run_dir, STATUS_FILE).unlink(missing_ok=True)
                 await self._feed.save()
-            self._unbound.stop()
-            self._balancer.retire()  # HAProxy stops listening, and exits after its last connection
+            if await self._supervisor.is_final_stop():
+                await self._stop_serving()
+
+    async def _start_serving(self) -> None:
+        """Start the programs or take them over from the previous controller, and then point the tasks to them."""
+        if not self._is_serving:
+            self._publish_resolv_conf()
+        await self._supervisor.install()
+        await self._forwarder.serve(self._build_forwarding_rules())
+        await self._balancer.resume()
+        if self._is_serving:
+            self._publish_resolv_conf()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), FRESH_ANSWER_SECONDS)
+
+        await self._unbound.serve(await self._update_vips())
+        self._is_serving = True
+        self._publish_resolv_conf()
+
+    async def _stop_serving(self) -> None:
+        """Give the tasks the host's DNS servers, and close all ports."""
+        self._is_serving = False
+        with contextlib.suppress(OSError):
+            self._publish_resolv_conf()
+        await self._forwarder.stop()
+        await asyncio.gather(self._unbound.stop(), self._balancer.stop())
 
     async def _keep_updated(self) -> None:
         """Run `_update` each time that something has changed."""
@@ -154,16 +174,20 @@ class NamesController:
 
         HAProxy is updated first, so that a VIP accepts connections by the time its name resolves.
         """
+        dns_records = await self._update_vips()
+        if unbound_error := await _run_and_get_error(self._unbound.serve(dns_records)):
+            self._last_errors[NamesTrouble.UPDATE] = unbound_error
+        self._write_status()
+
+    async def _update_vips(self) -> records.Records:
+        """Apply the current apps to HAProxy, and return the DNS records that go with them."""
         dns_records, vips = self._build_records(), list(self._build_vip_routes())
-        haproxy_error = await _run_and_get_error(self._balancer.serve(vips))
+        self._last_errors[NamesTrouble.UPDATE] = await _run_and_get_error(self._balancer.serve(vips))
 
         # Also publish the name of the special VIP for health probes. HAProxy itself answers at that VIP.
         if self._balancer.has_vips:
             dns_records |= records.build_probe_records(probe_address(self._settings))
-        unbound_error = await _run_and_get_error(self._unbound.serve(dns_records))
-
-        self._last_errors[NamesTrouble.UPDATE] = unbound_error or haproxy_error
-        self._write_status()
+        return dns_records
 
     def _build_forwarding_rules(self) -> ForwardingRules:
         clients = self._host_dns.servers_by_client(self._settings.address)
@@ -240,17 +264,13 @@ class NamesController:
             self._state_at_last_mount = mount_state
 
     async def _watch_files_and_programs(self) -> None:
-        """Reload the settings and the host's DNS files when they change.
-
-        Raises ChildProcessError if the forwarder, unbound or HAProxy exits.
-        """
+        """Reload the settings and the host's DNS files when they change, and update a program that has restarted."""
         previous_identities: list[_FileIdentity | None] = []
-        programs: dict[str, ForwarderProcess | Unbound | VipBalancer]
-        programs = {"the forwarder": self._forwarder, "unbound": self._unbound, "HAProxy": self._balancer}
         while True:
-            for name, program in programs.items():
-                if program.has_exited:
-                    raise ChildProcessError(f"{name} has exited")
+            # A failed update is retried by `_monitor_health`, less often.
+            has_exited = self._unbound.has_exited or self._balancer.has_exited
+            if has_exited and not self._last_errors[NamesTrouble.UPDATE]:
+                self._changed.set()
 
             files = (str(self._settings_file), self._settings.resolv_conf, *resolv_conf.UPLINK_FILES)
             if (identities := list(map(_get_file_identity, files))) != previous_identities:
@@ -272,19 +292,16 @@ class NamesController:
             return
 
         self._last_errors[NamesTrouble.FILES] = ""
+        # A new network does not exist until the service restarts.
+        settings = _replace(settings, address=self._settings.address, vip_network=self._settings.vip_network)
         if settings != self._settings:
             self._settings = settings
             self._changed.set()
 
     async def _monitor_health(self) -> None:
-        """Periodically probe the network, save the known names, retry failed updates, and write the status file.
-
-        Normally a task's resolv.conf lists only the resolver. If the resolver does not answer, the tasks cannot resolve
-        any name. So the file then lists the host's DNS servers instead.
-        """
+        """Periodically probe the network, save the known names, retry failed updates, and write the status file."""
         while True:
             await self._network.check_and_repair(self._host_dns.bridge_networks, has_vips=self._balancer.has_vips)
-            self._is_serving = self._network.resolver_answers
             # Reload even if no file has changed, because the reload also picks up changes of Docker's networks.
             await self._reload_files()
             await self._save_known_names()
@@ -372,28 +389,6 @@ def _get_file_identity(path: str | Path) -> _FileIdentity | None:
     except OSError:
         return None
     return status.st_ino, status.st_ctime_ns
-
-
-def _stop_leftover_programs(run_dir: str) -> None:
-    """Stop the programs that an earlier controller left behind when it was killed.
-
-    unbound is killed. HAProxy gets SIGUSR1, which makes it stop listening but finish its connections.
-    """
-    # Each program is recognized by the configuration file on its command line.
-    signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # the process may have exited
-            program, *arguments = (process / "cmdline").read_text(errors="replace").split("\0")
-            if program.endswith(("/unbound", "/haproxy")):
-                for path in signals.keys() & arguments:
-                    os.kill(int(process.name), signals[path])
-
-
-def _notify_systemd(state: bytes) -> None:
-    if path := os.environ.get("MESOS_NOTIFY_SOCKET"):
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
-            # A leading "@" stands for the null byte that begins the name of an abstract socket.
-            connection.sendto(state, path.replace("@", "\0", 1) if path[0] == "@" else path)
 
 
 def main() -> NoReturn:

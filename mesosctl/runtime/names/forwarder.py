@@ -1,13 +1,8 @@
 """The DNS forwarder of mesos-names, the service for the cluster's DNS names. Mesos tasks use it as their name server.
 
 The forwarder passes queries for the cluster's zones to the DNS server unbound, and all other queries to the host's DNS
-servers. The forwarder runs as a separate process, so that it needs no privileges and is not delayed by the
-*controller*, the main process of mesos-names. The controller opens the sockets for the forwarder, and sends rules as
-lines of JSON to the forwarder's standard input.
-
-The forwarder keeps running for a while after the controller has exited. Some programs do not reread resolv.conf, and
-keep querying the forwarder during a restart of mesos-names. Those programs can thus still resolve names outside the
-cluster.
+servers. It is a process of its own, which reads its rules from a file. systemd holds its sockets, so queries wait
+while it restarts.
 
 Why not let dnsmasq or unbound forward the queries? Neither copes well with a failing or slow server. With dnsmasq, a
 client either has to wait for the failing server, or does not get the answer of a working server that is listed after
@@ -22,17 +17,28 @@ import ipaddress
 import logging
 import os
 import pwd
+import signal
 import socket
 import sys
-from collections.abc import Callable, Sequence
-from typing import cast
+from collections.abc import Callable, Iterable
+from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.background import start_one_off
+from mesosctl.runtime.balancing.programs import ProgramSpec, Supervisor, notify_systemd, read_command
 from mesosctl.runtime.names import messages
 from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
-from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, read_message, resolve, write_message
+from mesosctl.runtime.names.name_servers import (
+    DnsTransport,
+    LocalAuthority,
+    NameServer,
+    read_message,
+    resolve,
+    write_message,
+)
+from mesosctl.runtime.names.settings import NamesSettings
 
 MAX_QUERIES = 2000
 """The limit of concurrent queries to one list of servers. Further queries are dropped.
@@ -44,8 +50,9 @@ MAX_CONNECTIONS = 200
 _USER = "unbound"
 """The unprivileged user that the forwarder runs as."""
 _IDLE_SECONDS = 20
-_LINGER_SECONDS = 60
-"""How long the forwarder keeps answering after the controller has exited, unless a new forwarder replaces it."""
+_WATCHDOG_SECONDS = 5
+_DRAIN_SECONDS = 2
+"""How long a stopping forwarder waits for its open lookups. New queries wait meanwhile."""
 
 
 class ForwardingRules(msgspec.Struct, frozen=True, kw_only=True):
@@ -64,80 +71,99 @@ class ForwardingRules(msgspec.Struct, frozen=True, kw_only=True):
 class ForwarderProcess:
     """The controller's handle on the forwarder process."""
 
-    def __init__(self, address: str, port: int) -> None:
-        self._address = (address, port)
-        self._process: asyncio.subprocess.Process | None = None
+    def __init__(self, settings: NamesSettings, supervisor: Supervisor) -> None:
+        self._file = Path(settings.run_dir, "forwarder.json")
+        self._command = (sys.executable, "-I", "-m", __name__, str(self._file))
+        address = (settings.address, settings.port)
+        self._program = supervisor.add(
+            ProgramSpec("resolver", self._command, listen_at=address, watchdog_seconds=_WATCHDOG_SECONDS)
+        )
         self._rules: ForwardingRules | None = None
 
-    @property
-    def has_exited(self) -> bool:
-        return self._process is not None and self._process.returncode is not None
-
     async def serve(self, rules: ForwardingRules) -> None:
-        """Start the forwarder if necessary, and send it the rules if they have changed. Raises OSError."""
-        self._process = self._process or await self._start()
-        if rules != self._rules and self._process.stdin:
-            self._process.stdin.write(msgspec.json.encode(rules) + b"\n")
+        """Write the rules if they have changed, and start this release's forwarder unless it runs. Raises OSError."""
+        if rules != self._rules:
+            write_atomically(self._file, msgspec.json.encode(rules), sync=False)
             self._rules = rules
 
-    async def _start(self) -> asyncio.subprocess.Process:
-        """Bind the UDP and TCP sockets, and start the forwarder process with them."""
-        with socket.socket(type=socket.SOCK_DGRAM) as datagrams, socket.socket() as listener:
-            try:
-                for endpoint in (listener, datagrams):
-                    # The previous forwarder may still have the UDP port, so allow sharing it. The kernel then delivers
-                    # queries to the socket that was bound last.
-                    endpoint.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                    await self._bind(endpoint)
-            except OSError as error:
-                raise OSError(f"cannot listen at port {self._address[1]} of {self._address[0]}: {error}") from None
-            listener.listen(MAX_CONNECTIONS)
-            descriptors = (datagrams.fileno(), listener.fileno())
-            command = (sys.executable, "-I", "-m", __name__, *map(str, descriptors))
-            return await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE, pass_fds=descriptors)
+        program = self._program
+        is_first_call = program.pid is None
+        if not await program.attach():
+            if is_first_call:
+                await program.kill_orphans()
+            await program.start()
+        elif is_first_call and program.pid and read_command(program.pid)[: len(self._command)] != self._command:
+            # The running forwarder belongs to another release, whose files will be deleted.
+            await program.start()
 
-    async def _bind(self, endpoint: socket.socket) -> None:
-        """Bind a socket. Retry for two seconds, because the previous forwarder needs a moment to free the TCP port."""
-        for _ in range(20):
-            with contextlib.suppress(OSError):
-                return endpoint.bind(self._address)
-            await asyncio.sleep(0.1)
-        return endpoint.bind(self._address)
+    async def stop(self) -> None:
+        await self._program.stop()
+
+
+class _RulesFile:
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._identity = (0, 0)
+        self._rules = msgspec.json.decode(path.read_bytes(), type=ForwardingRules)
+
+    def read(self) -> ForwardingRules:
+        """Return the latest valid rules. They are the same object until the file changes."""
+        with contextlib.suppress(OSError, msgspec.MsgspecError):
+            status = self._path.stat()
+            if (identity := (status.st_ino, status.st_mtime_ns)) != self._identity:
+                self._rules = msgspec.json.decode(self._path.read_bytes(), type=ForwardingRules)
+                self._identity = identity
+        return self._rules
 
 
 class _ServerList:
     """A list of upstream DNS servers, and the lookups that are in progress on them."""
 
-    def __init__(self, addresses: Sequence[str], port: int) -> None:
-        self.servers = [NameServer(address, port) for address in dict.fromkeys(addresses)]
+    def __init__(self, servers: Iterable[NameServer]) -> None:
+        self.servers = list(servers)
         self.lookups: set[asyncio.Task[None]] = set()
 
 
-class DnsForwarder(asyncio.DatagramProtocol):
+class DnsForwarder:
     """Receives DNS queries over UDP and TCP, and forwards each according to the rules."""
 
-    def __init__(self, rules: ForwardingRules) -> None:
+    def __init__(self, read_rules: Callable[[], ForwardingRules]) -> None:
+        self._read_rules = read_rules
         self._lists: dict[tuple[str, ...], _ServerList] = {}
         self._connections = 0
-        self.apply_rules(rules)
+        self._apply_rules(read_rules())
 
-    def apply_rules(self, rules: ForwardingRules) -> None:
+    @property
+    def is_idle(self) -> bool:
+        return not any(servers.lookups for servers in (self._authority, *self._lists.values()))
+
+    def _apply_rules(self, rules: ForwardingRules) -> None:
         """Switch to new rules. Server lists that are still needed keep their state, such as which servers are down."""
-        needed = {(rules.authority,), *rules.clients.values()}
+        needed = set(rules.clients.values())
         for addresses in self._lists.keys() - needed:
             for server in self._lists.pop(addresses).servers:
                 server.stop_probing()
         for addresses in needed - self._lists.keys():
-            self._lists[addresses] = _ServerList(addresses, rules.port)
+            self._lists[addresses] = _ServerList(
+                NameServer(address, rules.port) for address in dict.fromkeys(addresses)
+            )
 
-        self._zones, self._authority = rules.zones, self._lists[(rules.authority,)]
+        self._rules = rules
+        self._authority = _ServerList([LocalAuthority(rules.authority, rules.port)])
         self._clients = [(ipaddress.IPv4Network(net), self._lists[servers]) for net, servers in rules.clients.items()]
 
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._datagrams = cast("asyncio.DatagramTransport", transport)
+    def receive_datagram(self, datagrams: socket.socket) -> None:
+        """Start to answer the next query on a non-blocking UDP socket."""
+        try:
+            message, client = datagrams.recvfrom(messages.MAX_MESSAGE_BYTES)
+        except OSError:
+            return
 
-    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-        self._handle_query(data, DnsTransport.UDP, addr[0], lambda reply: self._datagrams.sendto(reply, addr))
+        def send(reply: bytes) -> None:
+            with contextlib.suppress(OSError):
+                datagrams.sendto(reply, client)
+
+        self._handle_query(message, DnsTransport.UDP, client[0], send)
 
     async def serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer the queries on one TCP connection, until the client closes it or is idle for too long."""
@@ -193,53 +219,39 @@ class DnsForwarder(asyncio.DatagramProtocol):
         client_servers = self._find_client_servers(client)
         if client_servers is None:
             return None
-        is_cluster_name = any(map(query.is_in, self._zones))
+        is_cluster_name = any(map(query.is_in, self._rules.zones))
         return self._authority if is_cluster_name else client_servers
 
     def _find_client_servers(self, client: str) -> _ServerList | None:
         """Return the servers that resolve external names for a client, or None if the client is not allowed."""
+        if (rules := self._read_rules()) is not self._rules:
+            self._apply_rules(rules)
         address = ipaddress.IPv4Address(client)
         return next((servers for network, servers in self._clients if address in network), None)
 
 
-async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
-    """Run the forwarder, with the rules that arrive on standard input.
+async def _serve(rules: _RulesFile, datagrams: socket.socket, listener: socket.socket) -> None:
+    """Run the forwarder until SIGTERM or SIGINT, and then finish the open lookups."""
+    loop, stopping = asyncio.get_running_loop(), asyncio.Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, stopping.set)
 
-    The end of the input means that the controller has exited. UDP queries are then still answered until a new forwarder
-    has taken over, but at most for `_LINGER_SECONDS`.
-    """
-    loop, controller = asyncio.get_running_loop(), asyncio.StreamReader(limit=2**20)
-    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(controller), sys.stdin)
-    all_rules = (msgspec.json.decode(line, type=ForwardingRules) async for line in controller)
-    if (first_rules := await anext(all_rules, None)) is None:
-        return
+    forwarder = DnsForwarder(rules.read)
+    datagrams.setblocking(False)
+    loop.add_reader(datagrams, forwarder.receive_datagram, datagrams)
+    await asyncio.start_server(forwarder.serve_connection, sock=listener, backlog=MAX_CONNECTIONS)
+    while not stopping.is_set():
+        notify_systemd(os.environ.get("NOTIFY_SOCKET", ""), b"READY=1\nWATCHDOG=1")
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(stopping.wait(), 1)
 
-    forwarder = DnsForwarder(first_rules)
-    await loop.create_datagram_endpoint(lambda: forwarder, sock=datagrams)
-    server = await asyncio.start_server(forwarder.serve_connection, sock=listener)
-    async for rules in all_rules:
-        forwarder.apply_rules(rules)
-
-    # The controller has exited. Free the TCP port for the next forwarder, and wait until that forwarder has taken it.
-    server.close()
-    for _ in range(_LINGER_SECONDS):
-        await asyncio.sleep(1)
-        if not _is_tcp_port_free(datagrams.getsockname()):
-            break
-    # Let the lookups in progress finish.
-    await asyncio.sleep(1)
-
-
-def _is_tcp_port_free(address: tuple[str, int]) -> bool:
-    """Return whether the TCP port can be bound.
-
-    Binding fails once a new forwarder listens on the port, and also if the host has lost the IP address.
-    """
-    with socket.socket() as probe, contextlib.suppress(OSError):
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        probe.bind(address)
-        return True
-    return False
+    # New queries stay in the sockets for the next forwarder.
+    loop.remove_reader(datagrams)
+    loop.remove_reader(listener)
+    deadline = loop.time() + _DRAIN_SECONDS
+    await asyncio.sleep(0.1)  # a client that has just connected has yet to send its query
+    while not forwarder.is_idle and loop.time() < deadline:
+        await asyncio.sleep(0.02)
 
 
 def _drop_privileges() -> None:
@@ -251,6 +263,7 @@ def _drop_privileges() -> None:
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
+    rules_file = _RulesFile(Path(sys.argv[1]))
     _drop_privileges()
-    datagram_socket, listening_socket = (socket.socket(fileno=int(descriptor)) for descriptor in sys.argv[1:])
-    asyncio.run(_serve(datagram_socket, listening_socket))
+    datagram_socket, listening_socket = (socket.socket(fileno=int(descriptor)) for descriptor in sys.argv[2:])
+    asyncio.run(_serve(rules_file, datagram_socket, listening_socket))

@@ -33,6 +33,7 @@ DENIAL_SECONDS = 4.5
 LOOKUP_TIMEOUT_SECONDS = 15.0
 _PROBE_SECONDS = 1.0
 _PROBES_UNTIL_SILENT = 2
+_RESTART_POLL_SECONDS = 0.1
 _FAILURE_CODES = (ResponseCode.SERVFAIL, ResponseCode.NOTIMP, ResponseCode.REFUSED)
 
 
@@ -79,7 +80,7 @@ class NameServer:
         unanswered.
         """
         unanswered = 0
-        while not await self._answers_probe():
+        while not await self.answers_probe():
             unanswered += 1
             if unanswered == _PROBES_UNTIL_SILENT:
                 log.warning("the name server %s is silent, and is asked last", self._address)
@@ -88,7 +89,7 @@ class NameServer:
             log.info("the name server %s is no longer silent", self._address)
         self.is_silent = False
 
-    async def _answers_probe(self) -> bool:
+    async def answers_probe(self) -> bool:
         """Return whether the server replies in time to a query for `localhost`.
 
         Every server can answer or refuse that query by itself, so the reply does not depend on other servers.
@@ -116,6 +117,24 @@ class NameServer:
             write_message(writer, query.message)
             reply = await read_message(reader)
         return reply if query.is_answered_by(reply) else query.make_error_response(ResponseCode.SERVFAIL)
+
+
+class LocalAuthority(NameServer):
+    """This host's server for the cluster's names. No other server knows them, so queries wait while it restarts."""
+
+    async def ask(self, query: DnsQuery, transport: DnsTransport) -> bytes:
+        """Repeat a query until it is answered, and return the reply."""
+        send = self._ask_by_udp if transport is DnsTransport.UDP else self._ask_by_tcp
+        seconds = _PROBE_SECONDS
+        while True:
+            try:
+                async with asyncio.timeout(seconds):
+                    return await send(query)
+            except TimeoutError:
+                # A killed server loses its queue. But this one may only be slow, so give it longer each time.
+                seconds += LATE_SECONDS
+            except (OSError, EOFError):
+                await asyncio.sleep(_RESTART_POLL_SECONDS)
 
 
 async def read_message(reader: asyncio.StreamReader) -> bytes:

@@ -35,8 +35,6 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
     """Mount the service's resolv.conf into all running non-Docker tasks if `serving`, and unmount it otherwise.
 
-    `serving` is whether the service's DNS resolver works.
-
     Call this again whenever the host's resolv.conf has been replaced. NetworkManager and dhclient replace that file by
     renaming a new file over it, and the kernel then detaches the mounts in the tasks.
     """

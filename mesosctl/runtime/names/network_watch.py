@@ -8,6 +8,7 @@ missing routes and firewall rules with a shell script. It keeps the results for 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -35,7 +36,9 @@ class NetworkWatch:
         """
         self._settings, self._script = settings, script
         self._has_routes = self._vip_answers = True
-        self._container_reach = ContainerReach.UNKNOWN
+        self._blocked_mark = Path(settings.run_dir, "containers-blocked")
+        """A file that tells the next controller that containers cannot reach the resolver."""
+        self._container_reach = ContainerReach.NOTHING if self._blocked_mark.exists() else ContainerReach.UNKNOWN
         self._bridge_is_cut_off = False
         self.resolver_answers = True
 
@@ -115,6 +118,11 @@ class NetworkWatch:
         keeps_last_failure = reach is ContainerReach.UNKNOWN and self._container_reach is ContainerReach.NOTHING
         if not keeps_last_failure:
             self._container_reach = reach
+        with contextlib.suppress(OSError):
+            if self.containers_reach_resolver:
+                self._blocked_mark.unlink(missing_ok=True)
+            else:
+                self._blocked_mark.touch()
 
     async def _repair(self) -> None:
         """Run the network script to restore routes and firewall rules. The next probe shows whether it worked."""

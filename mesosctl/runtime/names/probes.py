@@ -10,6 +10,7 @@ the host. If no namespace is configured, there is no address or route to check.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import itertools
 import socket
@@ -20,7 +21,7 @@ from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
 from mesosctl.runtime.names import messages, namespaces, routing
-from mesosctl.runtime.names.messages import ResponseCode
+from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import probe_address
 
@@ -39,7 +40,7 @@ class ContainerReach(Enum):
     """What the containers on Docker's bridges can reach, from worst to best."""
 
     UNKNOWN = auto()
-    """No container is on one of Docker's bridges."""
+    """No container is on one of Docker's bridges, or the resolver is too slow to tell."""
     NOTHING = auto()
     RESOLVER_ONLY = auto()
     EVERYTHING = auto()
@@ -100,15 +101,37 @@ def probe_from_containers(settings: NamesSettings, bridge_networks: Sequence[str
         source = routing.find_source_address(settings.address)
         if not source or not any(IPv4Address(source) in IPv4Network(network) for network in bridge_networks):
             return ContainerReach.UNKNOWN
-        if not resolver_answers(settings):
+        if _is_blocked(settings, from_host):
             return ContainerReach.NOTHING
         if with_vip and not vip_answers(settings):
             return ContainerReach.RESOLVER_ONLY
         return ContainerReach.EVERYTHING
 
-    results = (reach for reach in namespaces.run_in_container_networks(probe) if reach is not ContainerReach.UNKNOWN)
-    first_results = itertools.islice(results, _CONTAINERS_TO_PROBE)
-    return max(first_results, key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
+    # A socket stays in the network namespace in which it was made.
+    with socket.socket(type=socket.SOCK_DGRAM) as from_host:
+        results = (
+            reach for reach in namespaces.run_in_container_networks(probe) if reach is not ContainerReach.UNKNOWN
+        )
+        first_results = itertools.islice(results, _CONTAINERS_TO_PROBE)
+        return max(first_results, key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
+
+
+def _is_blocked(settings: NamesSettings, from_host: socket.socket) -> bool:
+    """Return whether a firewall keeps this thread's network from the resolver.
+
+    A slow resolver must not look like a firewall, because blocked containers get other DNS servers. So a query counts
+    as blocked only if a later one from the host is answered. Raises OSError if that one fails too.
+    """
+    with socket.socket(type=socket.SOCK_DGRAM) as from_container:
+        for _ in range(_ATTEMPTS):
+            _send_query(settings, from_container)
+            later_query = _send_query(settings, from_host)
+            while not later_query.is_answered_by(from_host.recv(messages.MAX_MESSAGE_BYTES)):
+                pass
+            with contextlib.suppress(OSError):
+                from_container.recv(messages.MAX_MESSAGE_BYTES)
+                return False
+    return True
 
 
 def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:
@@ -127,12 +150,17 @@ def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings)
     return False
 
 
-def _ask_resolver(settings: NamesSettings) -> bool:
+def _send_query(settings: NamesSettings, connection: socket.socket) -> DnsQuery:
     query = messages.make_address_query("mesos")
+    connection.settimeout(_SECONDS)
+    connection.connect((settings.address, settings.port))
+    connection.send(query.message)
+    return query
+
+
+def _ask_resolver(settings: NamesSettings) -> bool:
     with socket.socket(type=socket.SOCK_DGRAM) as connection:
-        connection.settimeout(_SECONDS)
-        connection.connect((settings.address, settings.port))
-        connection.send(query.message)
+        query = _send_query(settings, connection)
         reply = connection.recv(messages.MAX_MESSAGE_BYTES)
     return query.is_answered_by(reply) and messages.parse_header(reply).code == ResponseCode.NOERROR
 

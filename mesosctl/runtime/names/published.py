@@ -21,7 +21,7 @@ mount.
 HOST_FILE, BRIDGE_FILE = "host.conf", "bridge.conf"
 """The resolv.conf for tasks that use the host's network, and the one for tasks in a network of their own."""
 SERVING = "serving"
-"""A file that exists only while the service's resolver answers."""
+"""A file that exists from the start of the service until it is stopped on purpose."""
 SERVERS_FILE = "servers"
 """A file with the addresses of the resolver and its fallbacks, for containers whose resolv.conf Docker must write."""
 

@@ -1,9 +1,9 @@
 """Reads the DNS configuration of the host and of Docker, and writes the resolv.conf files that Mesos tasks use.
 
-This is part of mesos-names, the service for the cluster's DNS names. While the service's DNS resolver works, the files
-point tasks to the resolver. Otherwise the files list the servers that tasks would use without the service. There is one
-file for tasks in the host's network, and one for containers on a Docker bridge. The imported module `published` has the
-names of the files.
+This is part of mesos-names, the service for the cluster's DNS names. Until the service is stopped, the files
+point tasks to its resolver. Afterwards the files list the servers that tasks would use without the service. There is
+one file for tasks in the host's network, and one for containers on a Docker bridge. The imported module `published` has
+the names of the files.
 """
 
 from __future__ import annotations
@@ -179,7 +179,7 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
     The main files are the two resolv.conf files. For some containers, Docker writes the resolv.conf itself, so a third
     file has a plain list of DNS servers for them. A marker file exists only while `serving`.
 
-    `serving` is whether the resolver answers. `reachable` is whether containers on a bridge can reach the resolver.
+    `serving` is whether the service is on. `reachable` is whether containers on a bridge can reach the resolver.
     """
     folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
     for_host = dns.host.with_only_server(resolver) if serving else dns.host
@@ -190,7 +190,7 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
     files = {
         published.HOST_FILE: for_host.render(),
         published.BRIDGE_FILE: for_bridge.render(),
-        # If this process is killed, the systemd unit copies each `.stopped` file over the file without that suffix.
+        # After a stop, `after_controller.sh` copies each `.stopped` file over the file without that suffix.
         # Tasks then fall back to their usual DNS servers.
         f"{published.HOST_FILE}.stopped": dns.host.render(),
         f"{published.BRIDGE_FILE}.stopped": dns.bridge.render(),

@@ -12,14 +12,19 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
+import logging
 import signal
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.haproxy import START_SECONDS
+from mesosctl.runtime.balancing.programs import ProgramSpec, Supervisor
+from mesosctl.runtime.names.name_servers import NameServer
 from mesosctl.runtime.names.records import TTL, ZONES, Records
 from mesosctl.runtime.names.settings import NamesSettings
+
+log = logging.getLogger(__name__)
 
 ADDRESS = "127.0.53.53"
 CONFIGURATION = "unbound.conf"
@@ -28,6 +33,10 @@ _MAX_INCREMENTAL_CHANGES = 5000
 """If more names than this are added or removed, a reload is quicker than individual commands."""
 _END_OF_LIST = "\x04"
 _POLL_SECONDS = 0.02
+_PROBES_UNTIL_HUNG = 4
+"""After this many unanswered probes of one second, unbound is replaced, unless it is busy."""
+_PROBES_UNTIL_STUCK = 30
+"""After this many, even a busy unbound is replaced."""
 
 
 class UnboundError(Exception):
@@ -74,6 +83,18 @@ def _format_records(records: Records) -> Iterator[str]:
     return (f"{name}. {TTL} {data}" for name, values in records.items() for data in values)
 
 
+def _render_local_data(records: Records) -> str:
+    return "".join(f'  local-data: "{line}"\n' for line in _format_records(records))
+
+
+def _is_busy(pid: int | None) -> bool:
+    """Return whether a process is running, or waits for a processor or a disk."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].startswith(("R", "D"))
+    except OSError:
+        return False
+
+
 def _count_added_and_removed_names(old: Records, new: Records) -> int:
     return len(new.keys() ^ old.keys())
 
@@ -81,22 +102,29 @@ def _count_added_and_removed_names(old: Records, new: Records) -> int:
 class Unbound:
     """The unbound process, and the records that it was last given."""
 
-    def __init__(self, settings: NamesSettings) -> None:
+    def __init__(self, settings: NamesSettings, supervisor: Supervisor) -> None:
         self._settings = settings
         self._folder = Path(settings.run_dir)
-        self._process: asyncio.subprocess.Process | None = None
+        self._file = self._folder / CONFIGURATION
+        # unbound has no state to save, and it might hang on a gentler signal.
+        command = (settings.unbound, "-d", "-c", str(self._file))
+        self._program = supervisor.add(ProgramSpec("unbound", command, stop_signal=signal.SIGKILL))
+        self._outdated_names = 0
+        """How many names have lost records that are still in the configuration file."""
         self._records: Records = {}
         self._is_in_sync = False
         """Whether unbound is known to have exactly `_records`. False before the start and after a failed update."""
 
     @property
     def has_exited(self) -> bool:
-        return self._process is not None and self._process.returncode is not None
+        return self._program.has_exited
 
     async def serve(self, records: Records) -> None:
         """Make unbound serve exactly these records, starting it if necessary. Raises UnboundError and OSError."""
         is_small_update = (
-            self._is_in_sync and _count_added_and_removed_names(self._records, records) <= _MAX_INCREMENTAL_CHANGES
+            self._is_in_sync
+            and not self.has_exited
+            and _count_added_and_removed_names(self._records, records) <= _MAX_INCREMENTAL_CHANGES
         )
         self._is_in_sync = False
         if is_small_update:
@@ -105,24 +133,55 @@ class Unbound:
             await self._load(records)
         self._records, self._is_in_sync = records, True
 
-    def stop(self) -> None:
-        if self._process:
-            with contextlib.suppress(ProcessLookupError):
-                # unbound has no state to save, and it might hang on a gentler signal.
-                self._process.send_signal(signal.SIGKILL)
+    async def stop(self) -> None:
+        await self._program.stop()
+
+    async def kill_when_hung(self) -> None:
+        """Probe unbound forever, and kill it if it hangs, so that it is restarted."""
+        server, unanswered = NameServer(ADDRESS, self._settings.port), 0
+        while True:
+            if not self._program.is_running or await server.answers_probe():
+                unanswered = 0
+                await asyncio.sleep(1)
+                continue
+
+            unanswered += 1
+            if unanswered >= (_PROBES_UNTIL_STUCK if _is_busy(self._program.pid) else _PROBES_UNTIL_HUNG):
+                log.warning("unbound has not answered for %d seconds, and will be restarted", unanswered)
+                await self._program.kill()
+                unanswered = 0
+
+    def _write_configuration(self, records: Records) -> None:
+        text = _render_base_configuration(self._settings) + _render_local_data(records)
+        write_atomically(self._file, text.encode(), sync=False)
+        self._outdated_names = 0
+
+    def _update_configuration(self, records: Records, added: Records, outdated_names: int) -> None:
+        """Keep every name in the configuration file, so that an unbound that systemd has restarted denies none.
+
+        Rewriting the file for each change would be slow in a large cluster. So some removed records stay in it for a
+        while. After a restart, they are served only until the controller reloads unbound.
+        """
+        self._outdated_names += outdated_names
+        if self._outdated_names > len(records) // 10:
+            self._write_configuration(records)
+        elif text := _render_local_data(added):
+            with self._file.open("a") as file:
+                file.write(text)
 
     async def _load(self, records: Records) -> None:
         """Write the configuration with all records, start or reload unbound, and wait until it answers."""
-        data = "".join(f'  local-data: "{line}"\n' for line in _format_records(records))
-        write_atomically(self._folder / CONFIGURATION, (_render_base_configuration(self._settings) + data).encode())
-
-        if self._process:
+        self._write_configuration(records)
+        if await self._program.attach():
+            await self._wait_until_ready()
             await self._send_command("reload")
         else:
-            command = (self._settings.unbound, "-d", "-c", self._folder / CONFIGURATION)
-            (self._folder / "unbound.sock").unlink(missing_ok=True)
-            self._process = await asyncio.create_subprocess_exec(*command)
+            if not self.has_exited:
+                await self._program.kill_orphans()
+            await self._program.start()
+        await self._wait_until_ready()
 
+    async def _wait_until_ready(self) -> None:
         for _ in range(round(START_SECONDS / _POLL_SECONDS)):
             with contextlib.suppress(FileNotFoundError, ConnectionError):
                 return await self._send_command("status")
@@ -159,6 +218,7 @@ class Unbound:
         if shrunk:
             for zone in ZONES:
                 await self._send_command(f"view_local_zone_remove changing {zone}")
+        self._update_configuration(records, added, outdated_names=len(shrunk) + len(deleted_names))
 
     async def _send_in_batches(self, command: str, lines: Iterable[str]) -> None:
         """Send a command's lines in batches, because unbound answers no queries while it executes a command."""

@@ -11,16 +11,15 @@ Slots can be filled and emptied without a reload.
 
 from __future__ import annotations
 
-import contextlib
 import ipaddress
-import signal
 import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
+from mesosctl.runtime.balancing.backends import ProxyBackend, ServerSlot, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, render_connection_limit
+from mesosctl.runtime.balancing.programs import Supervisor
 from mesosctl.runtime.balancing.slots import assign_slots, build_slot_commands, find_down_addresses
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
@@ -135,21 +134,25 @@ frontend _probe
 class VipBalancer(Haproxy):
     """The HAProxy that serves the VIPs. It is started only when the first VIP appears."""
 
-    def __init__(self, settings: NamesSettings) -> None:
-        super().__init__(settings)
+    def __init__(self, settings: NamesSettings, supervisor: Supervisor | None = None) -> None:
+        # Tasks keep running after a stop of the service, so their open connections get no deadline.
+        super().__init__(settings, supervisor, stop_seconds=None)
         self._settings = settings
         self._backends: dict[str, ProxyBackend] = {}
+        self._inherited_slots: dict[str, list[ServerSlot]] = {}
         self._layouts: list[VipLayout] = []
         self._needs_reload = False
-        """Whether the last update failed, so that HAProxy's state is unknown."""
+        """Whether HAProxy's state is unknown, because the last update failed or was made by another controller."""
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)  # HAProxy's chroot
-        # A previous HAProxy may still be running to finish its connections. Delete its control socket, so that commands
-        # for the new HAProxy do not go to the previous HAProxy.
-        Path(settings.run_dir, "master.sock").unlink(missing_ok=True)
 
     @property
     def has_vips(self) -> bool:
         return bool(self._backends)
+
+    async def resume(self) -> None:
+        """Prepare to continue the work of an earlier controller, if its HAProxy still serves."""
+        if await self.find_worker():
+            self._inherited_slots, self._needs_reload = await self.read_slots(), True
 
     async def serve(self, routes: Iterable[tuple[str, IngressRoute]]) -> None:
         """Make HAProxy serve these VIPs. Raises HaproxyError and OSError.
@@ -160,12 +163,13 @@ class VipBalancer(Haproxy):
         listeners, commands = [], []
         for address, route in routes:
             old = self._backends.get(backend_name(route))
-            new = ProxyBackend(route, is_public=False, slots=assign_slots(route, old.slots if old else ()))
+            old_slots = old.slots if old else self._inherited_slots.pop(backend_name(route), ())
+            new = ProxyBackend(route, is_public=False, slots=assign_slots(route, old_slots))
             listeners.append(VipListener(address, new))
             commands += build_slot_commands(old, new)
 
         layouts = [listener.layout for listener in listeners]
-        needs_reload = self._needs_reload or layouts != self._layouts
+        needs_reload = self._needs_reload or self.has_exited or layouts != self._layouts
         # Set the flag before the update. If the update raises an error, the flag stays set, and the next call reloads
         # HAProxy.
         self._needs_reload = True
@@ -186,12 +190,3 @@ class VipBalancer(Haproxy):
             ready = (upstream for upstream in backend.route.upstreams if upstream.state == "ready")
             unreachable |= {upstream for upstream in ready if (upstream.host, upstream.port) in down}
         return unreachable
-
-    def retire(self) -> None:
-        """Tell HAProxy to stop listening, and to exit once its last connection has closed.
-
-        Existing connections therefore survive a restart of mesos-names.
-        """
-        if self._process:
-            with contextlib.suppress(ProcessLookupError):
-                self._process.send_signal(signal.SIGUSR1)

@@ -4,7 +4,7 @@
 # there, only this host and the containers behind its NAT get answers. The network outlasts the service, so that open
 # connections survive a restart, and queries are refused at once instead of timing out.
 # The head sets name, network, resolver, gateway, vips, and ufw (1 if ufw must admit containers to the resolver).
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2013,SC2154,SC3013
 set -eu
 run=/run/$name
 
@@ -46,7 +46,24 @@ close_firewall() {
 
 has_link() { ip link show dev "$name" >/dev/null 2>&1; }
 
+# Ends the programs that are bound to the network. That must happen while the link exists, or the clients of VIPs would
+# never learn that their connections are gone.
+disconnect_clients() {
+	[ -f "$run/network" ] || return 0
+	systemctl stop "$name-resolver.socket" "$name-resolver.service" "$name-haproxy.service" 2>/dev/null || :
+	# A stopped HAProxy lives on until its last connection ends.
+	for process in $(grep -lsxzF "$run/master.sock,mode,600" /proc/[0-9]*/cmdline); do
+		process=${process%/cmdline}
+		[ ! "$process/root$run" -ef "$run" ] || kill -KILL "${process#/proc/}" 2>/dev/null || :
+	done
+	for _ in 1 2 3 4 5 6 7 8 9 10; do
+		[ -n "$(ss -N "$name" -Htn state established state fin-wait-1 2>/dev/null)" ] || break
+		sleep 0.2
+	done
+}
+
 remove_namespace() {
+	disconnect_clients
 	! has_link || ip link delete "$name"
 	[ ! -e "/run/netns/$name" ] || ip netns delete "$name"
 	rm -f "$run/network"
@@ -97,7 +114,7 @@ repair)
 	open_firewall
 	;;
 down)
-	systemctl kill --signal=KILL "$name.service" 2>/dev/null || : # HAProxy may still have connections
+	systemctl kill --signal=KILL "$name.service" 2>/dev/null || : # the programs of mesosctl 0.7 and earlier
 	close_firewall
 	remove_namespace
 	remove_guard

@@ -106,7 +106,6 @@ class NamesUnit(NamedTuple):
     """The path of the controller's settings file."""
     network: str
     """The path of the script that sets up the network."""
-    run_dir: str
 
 
 class NamesNetwork(NamedTuple):
@@ -142,7 +141,6 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         program=f"{CURRENT}/{runtime_programs.NAMES.path}",
         settings=SETTINGS_FILE,
         network=NETWORK_SCRIPT,
-        run_dir=RUN_DIR,
     )
     has_ufw = cluster.firewall is FirewallMode.MANAGED and bool(facts.firewall.ufw)
 

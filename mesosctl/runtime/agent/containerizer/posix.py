@@ -87,7 +87,7 @@ class NamesIsolator(Isolator):
         if os.geteuid() != 0 or not self._folder.exists():
             return {}
         mounts = [Mount(str(self._folder), str(self._folder), read_only=True)]
-        # The file `SERVING` exists only while the service answers DNS queries.
+        # The file `SERVING` does not exist while the service is stopped.
         if (self._folder / published.SERVING).exists() and os.path.exists(published.RESOLV_CONF):
             mounts.append(Mount(str(self._folder / published.HOST_FILE), published.RESOLV_CONF, read_only=True))
         return {"mounts": tuple(mounts)}
