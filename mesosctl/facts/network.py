@@ -114,6 +114,8 @@ class NetworkFacts:
     """Whether dockerd will get a flag that may configure the bridge, such as `--bip`."""
     has_mtu_flag: bool = False
     """Whether dockerd will get `--mtu`. It would not start if daemon.json had an MTU too."""
+    controllers_with_children: tuple[str, ...] = ()
+    """The running services of mesosctl 0.7 or earlier whose HAProxy has no unit of its own."""
     name_servers: tuple[LocalNameServer, ...] = ()
     """Other programs that occupy the DNS port. They are collected only if the host is to run the cluster's DNS service.
 
@@ -196,6 +198,7 @@ def read(answer: PrintedValues) -> NetworkFacts:
         daemon_json=base64.b64decode(daemon_json[0]).decode(errors="replace") if daemon_json else None,
         bridge_flags=bool(answer.first("bridge_flags")),
         has_mtu_flag=bool(answer.first("mtu_flag")),
+        controllers_with_children=tuple(answer.all("controller_with_children")),
         name_servers=tuple(map(_parse_name_server, answer.all("name_server"))),
     )
 

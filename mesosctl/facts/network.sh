@@ -47,6 +47,9 @@ if [ -n "$new_bridge" ] || [ "$bridged$deep" = 11 ]; then
 	# shellcheck disable=SC2086 # a list of names
 	[ -z "$proxy_names" ] || timeout 10 getent ahostsv4 $proxy_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
+for _name in mesos-names mesos-ingress; do
+	[ ! -f /run/$_name/status.json ] || [ -f /run/systemd/system/$_name-haproxy.service ] || note controller_with_children $_name
+done
 if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /proc/net/udp /proc/net/udp6; }; then
 	ss -Hlntup 'sport = :53' 2>/dev/null | while read -r _ _ _ _ _local _ _users; do
 		_pid=${_users#*pid=}

@@ -214,7 +214,7 @@ def _running(controller: IngressUnderTest | NamesUnderTest, marathon: StandInMar
         finally:
             process.terminate()
             process.wait()
-            with suppress(ProcessLookupError):  # the names' forwarder outlasts its controller
+            with suppress(ProcessLookupError):  # the VIPs' HAProxy may outlast its controller
                 os.killpg(process.pid, signal.SIGKILL)
 
 

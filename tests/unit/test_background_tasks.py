@@ -38,7 +38,7 @@ READ_THE_RESULT = {
     "ingress/acme/challenges.py: _ask_peers": 1,
     "marathon/leader.py: hold_until_lost": 2,
     "master/program.py: run": 4,
-    "names/controller.py: run": 1,
+    "names/controller.py: run": 2,
     "names/name_servers.py: wait_for_best_reply": 1,
 }
 """How many tasks each of these functions starts by itself. It waits for them, and so gets their exceptions."""

@@ -28,6 +28,7 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
@@ -157,6 +158,9 @@ def _warn_of_lost_settings(cluster: Cluster, missing_features: Collection[str]) 
         yield from _warn_of_lost_accounts(cluster)
     for component in _find_lost_components(cluster, missing_features):
         yield component.describe_rollback_loss(cluster)
+    remaining_balancers = (role for role in (Role.NAMES, Role.INGRESS) if role not in missing_features)
+    if "traffic_units" in missing_features and any(map(cluster.with_role, remaining_balancers)):
+        yield controller_children.ROLLBACK_WARNING
 
     if "ingress_policy" in missing_features and "ingress" not in missing_features and cluster.with_role(Role.INGRESS):
         yield from _warn_of_lost_ingress_policy(cluster.settings(Ingress))

@@ -21,6 +21,7 @@ from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, choice, host_settings, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
 from mesosctl.tasks.status import HostStatus
 
@@ -64,6 +65,9 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         for note, names in notes.items():
             for name in names:
                 report.hosts[name].notes.append(note)
+        handover = controller_children.UPGRADE_WARNING
+        if interrupted_hosts := [name for name, host in report.hosts.items() if handover in host.notes]:
+            notes = {**notes, handover: interrupted_hosts}
 
         hosts_to_upgrade = set() if report.interrupted else upgrade.find_hosts_to_upgrade(report)
         finalizes_earlier = False

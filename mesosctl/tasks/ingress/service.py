@@ -2,8 +2,8 @@
 
 The ingress makes Marathon's apps reachable under host names and service ports. It consists of the distribution's
 HAProxy and a controller, which is a program of mesosctl's own. The systemd unit runs the controller, and the controller
-starts HAProxy. The controller reloads its settings and certificates when they change, so it is restarted only for a new
-release.
+gives HAProxy a unit of its own. The controller reloads its settings and certificates when they change, so it is
+restarted only for a new release.
 
 `Facts` are what a host has reported about itself. `cluster.vault` has the certificates and passwords of a secured
 cluster, and is None if the cluster is not secured.
@@ -27,6 +27,7 @@ from mesosctl.resources.types import Directory, File, FileReverted, Resource, Se
 from mesosctl.tasks import ports
 from mesosctl.tasks.common import endpoint, runtime_programs
 from mesosctl.tasks.common.local_http import make_request_command
+from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import bundled_release
@@ -100,6 +101,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             for path, content in secret_files.items()
         ),
         *(FileReverted(path=path) for path in list_managed_files(facts) if path not in (*plain_files, *secret_files)),
+        *controller_children.warn_of_upgrade(SERVICE, facts),
         File(path=UNIT, content=render(UNIT, unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=ready, member=print_state, start=False),
     ]

@@ -40,6 +40,7 @@ from mesosctl.resources.types import (
 )
 from mesosctl.shared.marathon_model.names_trouble import NamesTrouble
 from mesosctl.tasks.common import endpoint, runtime_programs
+from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
@@ -152,11 +153,25 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         File(path=SETTINGS_FILE, content=_format_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
         File(path=NETWORK_SCRIPT, content=network_script(settings, has_ufw=has_ufw), notify=(SERVICE,)),
         NETWORK,
+        *_warn_of_new_network(settings, facts),
+        *controller_children.warn_of_upgrade(SERVICE, facts),
         File(path=UNIT, content=render(UNIT, unit), notify=(SERVICE,)),
         Service(
             name=SERVICE, manager=facts.init, ready=f"[ -f {STATUS_FILE} ] && {build_dns_check(cluster)}", start=False
         ),
     ]
+
+
+def _warn_of_new_network(settings: Names, facts: Facts) -> list[Command]:
+    """Return a resource that adds a note to the plan, if the host's VIPs are in another network now."""
+    in_use = [str(route.network) for route in facts.network.routes if route.device == SERVICE and not route.direct]
+    if not in_use or split_network(settings).vips in in_use:
+        return []
+    warning = (
+        "a new names.network closes all connections to VIPs, and pauses DNS for a few seconds; afterwards, restart the "
+        "apps that read /etc/resolv.conf only once, such as Node.js and nginx"
+    )
+    return [Command(name=f"move of {SERVICE} to another network", check=f"echo note: {sh(warning)}", apply=":")]
 
 
 def _build_service_removal(facts: Facts) -> list[Resource]:
