@@ -29,6 +29,8 @@ from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
+from mesosctl.shared.marathon_model.answers.balancers import CONFIRM_SECONDS
+from mesosctl.shared.marathon_model.answers.status import WarningCode
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
@@ -101,9 +103,12 @@ class Drain:
         if self._marathon:
             with self._explain_locks(f"wait for that deployment, then {self._retry_advice}"):
                 self._move_instances(self._marathon, plan, current, on_progress)
+            self._wait_for_balancers(plan)
             self._wait_for_jobs(plan.agent, on_progress)
         if plan.agent.state != "DRAINED":
             self._kill_remaining_tasks(plan.agent)
+        if self._marathon:
+            self._check_balancers(self._marathon, plan)
 
     def deactivate(self) -> None:
         """Stop the agent from getting new tasks."""
@@ -236,6 +241,26 @@ class Drain:
             workloads.scale(marathon, current[id], instances)
         self._counts_file.unlink(missing_ok=True)
 
+    def _wait_for_balancers(self, plan: Moves) -> None:
+        """Wait until Marathon has signalled the replaced tasks. The master would not wait for their requests."""
+        replaced = {task for move in plan.moves for task in move.replaced}
+
+        def are_signalled(current: Workloads) -> bool:
+            instances = (instance for app in current.values() for instance in app.on(plan.agent))
+            return not any(instance.task in replaced and instance.state == "TASK_RUNNING" for instance in instances)
+
+        if replaced:
+            self._poll_workloads(are_signalled, timeout=min(self._timeout, CONFIRM_SECONDS + 1))
+
+    def _check_balancers(self, marathon: MarathonClient, plan: Moves) -> None:
+        """Raise DeploymentError if a live host routes only to the tasks that this drain has stopped."""
+        for move in plan.moves:
+            overview = marathon.overview(move.app) if move.replaced else None
+            for warning in overview.warnings if overview else ():
+                if warning.code == WarningCode.STALE_BALANCER:
+                    fix = f"{warning.fix}. {self._host.name} is drained; to continue, run this again"
+                    raise DeploymentError(f"{move.app}: {warning.message}", fix=fix)
+
     def _wait_for_jobs(self, agent: Agent, on_progress: Callable[[str], None]) -> None:
         """Give the jobs that run on the agent time to finish, because jobs cannot move.
 
@@ -275,7 +300,7 @@ class Drain:
             if id in current and count < current[id].desired_instances <= temporary_count
         }
 
-    def _poll_workloads(self, condition: Callable[[Workloads], bool]) -> Workloads | None:
+    def _poll_workloads(self, condition: Callable[[Workloads], bool], timeout: float = 0) -> Workloads | None:
         """Poll the state of the apps and pods until `condition` is true, and return that state, or None on timeout."""
         current: Workloads = {}
 
@@ -286,7 +311,9 @@ class Drain:
 
         # These errors occur while a new Marathon leader is being elected. Keep polling after them.
         election_errors = (TransportError, Unavailable)
-        is_met = wait_until(holds_now, timeout=self._timeout, interval=POLL_SECONDS, ignoring=election_errors)
+        is_met = wait_until(
+            holds_now, timeout=timeout or self._timeout, interval=POLL_SECONDS, ignoring=election_errors
+        )
         return current if is_met else None
 
     @contextmanager

@@ -62,6 +62,20 @@ def test_every_route_refuses_strangers_and_the_kinds_that_the_table_does_not_lis
     run(test)
 
 
+def test_a_balancer_confirms_only_for_itself(run: Run) -> None:
+    async def test(api: Api) -> None:
+        async def confirm(login: str, kind: str, **changes: object) -> int:
+            body = {"host": "ingress", "address": "127.0.0.1", "port": 80, "epoch": "1", "serial": 0, **changes}
+            return (await ask(api, login, "POST", f"/v2/{kind}/confirmations", body)).status
+
+        assert await confirm("ingress", "ingress") == await confirm("names", "names") == 204
+        assert await confirm("ingress", "names") == await confirm("names", "ingress") == 403
+        assert await confirm("ingress", "ingress", host="other") == await confirm("deploy", "names") == 403
+        assert await confirm("names", "names", host="a\nb") == await confirm("names", "names", port=-1) == 422
+
+    run(test)
+
+
 def test_a_group_cannot_take_the_host_name_of_another(run: Run) -> None:
     async def test(api: Api) -> None:
         async def post(login: str, id: str, **labels: str) -> int:

@@ -18,7 +18,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
-from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
+from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 from tests.unit.operations.agents import AGENT, agent
@@ -279,3 +279,30 @@ def test_an_undrain_that_a_deployment_blocks_says_how_to_end_that(tmp_path):
 def test_tasks_are_not_killed_because_the_other_agents_are_down():
     (move,) = drain_plan.plan_moves(AGENT, [AGENT], workloads.read_states(marathon(app("h1"))), {}, silent=["h2"])
     assert (move.killed, move.expected_wait) == (0, "no other agent is responding (h2)")
+
+
+def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_path, monkeypatch):
+    monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
+    states = [app("h1")]
+
+    def list_apps(embed):
+        return marathon(states.pop(0) if len(states) > 1 else states[0]).apps(embed)
+
+    def retire(*arguments, **options):
+        states[:] = [app("h1 h2", instances=1)] * 5 + [app("h2")]
+
+    def kill_remaining_tasks(agent):
+        assert states == [app("h2")]
+
+    warning = AppWarning(code="stale-balancer", message="its VIP on h4 still routes only to the old tasks")
+    client = Mock(apps=list_apps, pods=list, deployments=list, kill=retire)
+    client.update.side_effect = lambda *arguments, **options: states.append(app("h1 h2"))
+    client.overview.return_value.warnings = [warning]
+    master = Mock(agent=lambda host: AGENT, agents=lambda: AGENTS, frameworks=lambda agent: {})
+    master.drain.side_effect, master.find.return_value.state = kill_remaining_tasks, "DRAINED"
+    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda client: {})
+
+    drain = Drain(master, client, cluster(tmp_path), H3, timeout=60)
+    with pytest.raises(MesosctlError, match="/web: its VIP on h4"):
+        drain.run(drain.plan(), print)
+    assert master.drain.call_count == 1
