@@ -168,6 +168,16 @@ class Haproxy:
                 if errors and worker == self._current_worker_pid:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
+    async def list_workers(self) -> list[int]:
+        """Return the pids of all workers, including those that finish their connections after a reload."""
+        processes = await self._query_processes()
+        return processes.workers if processes else []
+
+    async def ask(self, command: str, worker: int | None = None) -> str:
+        """Send a command to one worker, by default the current one. Return its reply, or "" if there is none."""
+        socket_name, line = (_MASTER, f"@!{worker} {command}") if worker else (_WORKER, command)
+        return await self._send_command(socket_name, line) or ""
+
     async def list_down_servers(self) -> set[tuple[str, str]]:
         """Return (backend name, server name) for each server that is down. Unused `server` lines count as down."""
         table = await self._send_command(_WORKER, "show servers state") or ""

@@ -35,6 +35,7 @@ from mesosctl.runtime.balancing.programs import notify_systemd
 from mesosctl.runtime.balancing.state_files import FRESH_ANSWER_SECONDS, STATUS_FILE, StatusWriter
 from mesosctl.runtime.balancing.units import choose_supervisor
 from mesosctl.runtime.names import namespaces, published, records, resolv_conf, unbound
+from mesosctl.runtime.names.dead_connections import DeadConnections
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
 from mesosctl.runtime.names.network_watch import NetworkWatch
@@ -117,6 +118,7 @@ class NamesController:
                 self._watch_files_and_programs(),
                 self._monitor_health(),
                 self._monitor_tasks(),
+                DeadConnections(self._balancer).watch(),
                 self._registration.run(),
             )
             loops += map(asyncio.create_task, (stopping.wait(), *following, *watching))

@@ -88,6 +88,8 @@ def render_configuration(settings: NamesSettings, listeners: Iterable[VipListene
     Clients may keep connections open in a pool for a long time, and HAProxy must not cut those connections. Idle
     connections therefore get 24 days, the longest timeout that HAProxy allows. For the same reason, the configuration
     sets no deadline for the old worker processes that keep serving their connections after a reload.
+
+    Keepalives end an idle connection 30 seconds after the last packet from its task. `dead_connections` ends busy ones.
     """
     yield f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
@@ -105,6 +107,9 @@ defaults
   option dontlog-normal
   option dontlognull
   option tcpka
+  srvtcpka-idle 10s
+  srvtcpka-intvl 5s
+  srvtcpka-cnt 4
   option redispatch 1
   retries 3
   timeout connect 3s

@@ -1,0 +1,109 @@
+"""Closes the connections through a VIP whose backend has stopped acknowledging data.
+
+Keepalives cover only idle connections, and Linux retransmits data for about 15 minutes. HAProxy's `tcp-ut` would
+shorten that, but it also cuts off a live backend that is slow to read, although that backend acknowledges every probe.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import logging
+import os
+import re
+import time
+from collections.abc import Collection
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from mesosctl.runtime.balancing.haproxy import Haproxy
+
+log = logging.getLogger(__name__)
+
+SILENCE_SECONDS = 24.0
+_POLL_SECONDS = 3.0
+# With fewer unanswered packets in a row than these, the network may merely be losing some.
+_MIN_RETRANSMISSIONS = 4
+_MIN_PROBES = 2
+_WAITING_SOCKET = re.compile(r" 0[14]:\w{8} (\w{8}) +\d+ +(\d+) (\d+) ")
+"""Matches a socket in /proc/net/tcp whose timer for retransmissions (1) or window probes (4) is running.
+
+It captures the unanswered retransmissions (in hexadecimal), the unanswered probes, and the inode.
+"""
+_SESSION = re.compile(r"(?m)^(0x[0-9a-f]+): .* be=(\S+) .* (?:s1|scb)=\[[^\]]*?fd=(\d+)")
+"""Matches a line of `show sess`, and captures the id, the backend, and the descriptor of the connection to the task."""
+_PIDFD_GETFD = 438
+"""The number of the system call that copies a descriptor from another process, since Linux 5.6."""
+
+
+class _Silence(NamedTuple):
+    since: float
+    unanswered: int
+
+
+class DeadConnections:
+    """Watches the kernel's counts of unanswered packets, and has HAProxy close the connections that stay silent."""
+
+    def __init__(self, haproxy: Haproxy) -> None:
+        self._haproxy = haproxy
+        self._silences: dict[str, _Silence] = {}
+
+    async def watch(self) -> None:
+        while True:
+            await asyncio.sleep(_POLL_SECONDS)
+            table = await asyncio.to_thread(_read_socket_table)
+            if sockets := self.find_dead_sockets(table, time.monotonic()):
+                await self._close_sessions(sockets)
+
+    def find_dead_sockets(self, table: str, now: float) -> set[str]:
+        """Compare the text of /proc/net/tcp with the previous one, and return the dead sockets as `socket:[INODE]`."""
+        previous, self._silences = self._silences, {}
+        dead = set()
+        for match in _WAITING_SOCKET.finditer(table):
+            retransmissions, probes, name = int(match[1], 16), int(match[2]), f"socket:[{match[3]}]"
+            unanswered = retransmissions + probes
+            if not unanswered:
+                continue
+
+            # An acknowledgement resets the counts.
+            earlier = previous.get(name)
+            since = earlier.since if earlier and earlier.unanswered <= unanswered else now
+            self._silences[name] = _Silence(since, unanswered)
+            has_tried_enough = retransmissions >= _MIN_RETRANSMISSIONS or probes >= _MIN_PROBES
+            if has_tried_enough and now - since >= SILENCE_SECONDS:
+                dead.add(name)
+        return dead
+
+    async def _close_sessions(self, sockets: Collection[str]) -> None:
+        """Close the sessions that reach their task through one of `sockets`, also in workers from before a reload."""
+        for worker in await self._haproxy.list_workers():
+            for session, backend, descriptor in _SESSION.findall(await self._haproxy.ask("show sess", worker)):
+                with suppress(OSError):  # the connection may have been closed meanwhile
+                    if str(Path(f"/proc/{worker}/fd/{descriptor}").readlink()) in sockets:
+                        log.warning("closing a connection to %s, whose task has stopped acknowledging packets", backend)
+                        if not _reset_socket(worker, int(descriptor), sockets):
+                            await self._haproxy.ask(f"shutdown session {session}", worker)
+
+
+def _reset_socket(pid: int, descriptor: int, sockets: Collection[str]) -> bool:
+    """Reset a connection of HAProxy if it is still one of `sockets`, and return whether the kernel has allowed that.
+
+    HAProxy's own `shutdown session` first waits to send its buffer, so a client that is blocked in a write would hang.
+    """
+    libc = ctypes.CDLL(None)
+    with suppress(OSError), ExitStack() as cleanup:
+        process = os.pidfd_open(pid)
+        cleanup.callback(os.close, process)
+        if (copy := libc.syscall(_PIDFD_GETFD, process, descriptor, 0)) >= 0:
+            cleanup.callback(os.close, copy)
+            no_address = bytes(16)  # AF_UNSPEC, with which connect(2) aborts a connection
+            is_still_dead = f"socket:[{os.fstat(copy).st_ino}]" in sockets
+            return not is_still_dead or libc.connect(copy, no_address, len(no_address)) == 0
+    return False
+
+
+def _read_socket_table() -> str:
+    # tcp6 is missing if IPv6 is switched off.
+    tables = (Path("/proc/thread-self/net", name) for name in ("tcp", "tcp6"))
+    return "".join(table.read_text() for table in tables if table.exists())
