@@ -83,6 +83,8 @@ class MarathonFollower(ABC):
         self._leader: str | None = None
         """The Marathon leader that produced the last answer. Another server may have forwarded that answer."""
         self._is_failing = False
+        self.has_contact = False
+        """Whether Marathon has answered the last request."""
 
     async def follow(self) -> None:
         """Poll Marathon forever. After an error, continue with the next server in the list."""
@@ -133,7 +135,7 @@ class MarathonFollower(ABC):
                 # When the settings change, they are replaced by a new object, so comparing identity is enough.
                 while access is self._get_settings():
                     digest = await self._poll_or_detect_failover(session, url, digest, other_urls)
-                    self._is_failing = False
+                    self._is_failing, self.has_contact = False, True
             finally:
                 self.connection = None
 
@@ -207,4 +209,4 @@ class MarathonFollower(ABC):
         self.trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"
         if not self._is_failing:
             log.warning("%s; serving the last %s", self.trouble, self._data_name)
-        self._is_failing = True
+        self._is_failing, self.has_contact = True, False

@@ -25,6 +25,7 @@ from typing import NamedTuple
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.balancing.haproxy import render_connection_limit
 from mesosctl.runtime.ingress.certificate_list import LIST_FILE
+from mesosctl.runtime.ingress.health import HEALTH_PATH, render_health_backend
 from mesosctl.runtime.ingress.plan import WebPorts
 from mesosctl.runtime.ingress.proofs import PROBE_HEADER, ROUTE_HEADER, ProbeDepth
 from mesosctl.runtime.ingress.settings import IngressPolicy, IngressSettings
@@ -117,6 +118,7 @@ defaults
   timeout http-request 15s
   timeout http-keep-alive 5s
   timeout tunnel {_TUNNEL_SECONDS}s
+{render_health_backend(settings.run_dir)}
 backend _unknown_host
   http-request return status 404 content-type text/plain string "No app has this host name and path.\\n"
 """
@@ -166,6 +168,8 @@ def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBa
         on_path = f" {_render_path_condition(settings.policy, backend.route, path)}" if path else ""
         for host in backend.route.hosts:
             yield f"  use_backend {backend.name} if {{ var(txn.host) -m str {host} }}{on_path}"
+    # This rule is the last, so that it hides no path of an app.
+    yield f"  use_backend _health if {{ path {HEALTH_PATH} }}"
     yield "  default_backend _unknown_host"
 
 

@@ -42,6 +42,7 @@ from mesosctl.runtime.ingress.configuration import KEEP_IDLE_TEST_CONFIGURATION,
 from mesosctl.runtime.ingress.culprits import find_culprits
 from mesosctl.runtime.ingress.feed import RouteFeed
 from mesosctl.runtime.ingress.findings import IngressFindings, list_busy_ports
+from mesosctl.runtime.ingress.health import HealthUrl
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.planner import Planner
 from mesosctl.runtime.ingress.reachability import TaskAddress
@@ -92,6 +93,7 @@ class IngressController:
         self._state = _ProxyState.NOT_STARTED
         self._applied: ProxyPlan | None = None
         """The plan that HAProxy loaded last, with the slots as they are now."""
+        self._health = HealthUrl(self._settings.run_dir, self._haproxy, self._feed, lambda: self._applied)
 
         self._hosts_to_retest: set[str] = set()
         """The host names that a reload may have affected, and that must be tested again."""
@@ -118,18 +120,17 @@ class IngressController:
 
     async def _serve(self) -> None:
         """Update HAProxy after each change and once a second, until the controller is stopped."""
-        helpers = [keep_running(self._feed.follow), keep_running(self._reporter.run)]
+        helpers = [keep_running(self._feed.follow), keep_running(self._reporter.run), keep_running(self._health.watch)]
         try:
             await self._resume()
             while not self._is_stopping:
-                if self._haproxy.has_exited:
-                    log.warning("HAProxy has exited")
-                    self._state = _ProxyState.UNCERTAIN
-                self._changed.clear()
-                await self._update_once()
-                # Changed files and freed ports cause no event, so poll for them.
-                with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(self._changed.wait(), 1)
+                await self._update_and_wait()
+
+            if await self._supervisor.is_final_stop():
+                # Tasks still come and go while an outer load balancer notices the stop.
+                closes_at = time.monotonic() + await self._health.announce_stop()
+                while time.monotonic() < closes_at:
+                    await self._update_and_wait()
         finally:
             for helper in helpers:
                 helper.cancel()
@@ -137,6 +138,16 @@ class IngressController:
             await self._renewal.stop()
             if await self._supervisor.is_final_stop():
                 await self._haproxy.stop()
+
+    async def _update_and_wait(self) -> None:
+        if self._haproxy.has_exited:
+            log.warning("HAProxy has exited")
+            self._state = _ProxyState.UNCERTAIN
+        self._changed.clear()
+        await self._update_once()
+        # Changed files and freed ports cause no event, so poll for them.
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(self._changed.wait(), 1)
 
     async def _resume(self) -> None:
         """Prepare to continue the work of an earlier controller, if its HAProxy still serves."""
