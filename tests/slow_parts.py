@@ -36,7 +36,12 @@ FEATURES = {
         "integration/test_transport_streams",
         "integration/test_volume_transfer",
     ),
-    "ingress": ("cluster/test_ingress*", "integration/test_acme", "integration/test_ingress"),
+    "ingress": (
+        "cluster/test_ingress*",
+        "integration/test_acme",
+        "integration/test_cli_release",
+        "integration/test_ingress",
+    ),
     "names": ("cluster/test_names", "cluster/test_network_managers", "integration/test_name*"),
     "networks": (
         "cluster/test_entries",

@@ -26,6 +26,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.path == "/slow":
             open(os.environ["SLOW"], "w").close()
             time.sleep(2)
+        if self.path == "/held":
+            open(os.environ["SLOW"] + ".held", "w").close()
+            while os.path.exists(os.environ["SLOW"] + ".held"): time.sleep(0.05)
         body = f"{os.environ['RELEASE']} {self.path}".encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))

@@ -2,8 +2,12 @@
 
 import json
 import shlex
+import signal
+import socket
 import subprocess
 import sys
+
+import pytest
 
 from mesosctl.errors import ExitCode
 from tests.integration.ingress_site import SERVER, site
@@ -11,6 +15,27 @@ from tests.ports import free_port
 from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
+
+
+@pytest.mark.slow
+def test_a_host_that_misses_a_release_is_named_and_nothing_is_rolled_back(site):
+    site.deploy("/web", "one", {"GROUP": "external", "0_VHOST": "web.example"}, instances=2)
+    eventually(lambda: site.get("web.example") == "one /")
+    site.settle()
+
+    command = [sys.executable, "-m", "mesosctl", "app", "restart", "web", "-m", site.cluster.urls["marathon"]]
+    site.process.send_signal(signal.SIGSTOP)
+    try:
+        done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    finally:
+        site.process.send_signal(signal.SIGCONT)
+    print(done.stdout + done.stderr)
+
+    assert done.returncode == 1
+    assert f"/web: the ingress on {socket.gethostname()} still routes only to the old tasks" in done.stderr
+    assert len(site.marathon("GET", "/v2/apps/web/versions")["versions"]) == 2
+    eventually(lambda: site.get("web.example") == "one /")
+    eventually(lambda: "stale-balancer" not in str(site.marathon("GET", "/v2/overview?id=/web")))
 
 
 def test_a_tick_means_that_the_url_is_served(site):

@@ -47,7 +47,16 @@ def test_rolling_upgrade_loses_no_request_and_routes_outlive_marathon(site):
     with ThreadPoolExecutor() as pool:
         clients = [pool.submit(load, method) for method in ("GET", "POST", "POST")]
         try:
+            held = pool.submit(site.get, "shop.example", "/held", method="POST")
+            eventually((site.folder / "slow.held").exists)
             site.deploy("/shop/web", "two", SHOP, **ports)
+            # Both old tasks have left the ingress, but only the one without a request is stopped.
+            eventually(lambda: site.marathon("GET", "/v2/ingress")["notice"]["serial"] == 2)
+            eventually(lambda: len(site.marathon("GET", "/v2/tasks")["tasks"]) == 3)
+            assert site.get("shop.example", "/slow") == "two /slow"
+            (site.folder / "slow").unlink()
+            (site.folder / "slow.held").unlink()
+            assert held.result() == "one /held"
             site.settle()
         finally:
             done.set()

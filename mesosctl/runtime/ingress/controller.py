@@ -29,6 +29,7 @@ import msgspec
 
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
+from mesosctl.runtime.balancing.confirmer import BalancerIdentity, Confirmer
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.balancing.slots import assign_slots, build_slot_commands, find_down_addresses
 from mesosctl.runtime.balancing.state_files import FRESH_ANSWER_SECONDS, STATUS_FILE, StatusWriter
@@ -48,6 +49,7 @@ from mesosctl.runtime.ingress.planner import Planner
 from mesosctl.runtime.ingress.reachability import TaskAddress
 from mesosctl.runtime.ingress.reporter import IngressReporter
 from mesosctl.runtime.ingress.settings import read_identity, read_settings
+from mesosctl.shared.marathon_model.answers.balancers import BalancerKind
 from mesosctl.shared.marathon_model.answers.serving import REPORT_SECONDS
 from mesosctl.shared.marathon_model.deployment_groups import get_access_settings, resolve_members
 
@@ -78,6 +80,7 @@ class IngressController:
         self._feed = RouteFeed(lambda: self._settings, self._changed)
         """Fetches the routes from Marathon."""
         self._reporter = IngressReporter(self._feed)
+        self._confirmer = Confirmer(BalancerKind.INGRESS, self._feed, self._settings.run_dir, self._identify)
         self._findings = IngressFindings(self._changed)
         """Tests the served host names and the connections to the tasks, and keeps the results."""
 
@@ -120,7 +123,12 @@ class IngressController:
 
     async def _serve(self) -> None:
         """Update HAProxy after each change and once a second, until the controller is stopped."""
-        helpers = [keep_running(self._feed.follow), keep_running(self._reporter.run), keep_running(self._health.watch)]
+        helpers = [
+            keep_running(self._feed.follow),
+            keep_running(self._reporter.run),
+            keep_running(self._confirmer.run),
+            keep_running(self._health.watch),
+        ]
         try:
             await self._resume()
             while not self._is_stopping:
@@ -178,6 +186,10 @@ class IngressController:
         assert self._applied is not None
         await self._test_and_report(self._applied, failure)
 
+    def _identify(self) -> BalancerIdentity:
+        own = self._identity
+        return BalancerIdentity(own.name, own.ip or own.address, self._settings.http_port, peers=own.hosts)
+
     def _read_settings(self) -> None:
         # Keep the old object if nothing has changed, because the feed reconnects whenever it sees a new settings
         # object.
@@ -197,6 +209,7 @@ class IngressController:
             self._hosts_to_retest |= _find_affected_hosts(previous_plan, plan)
 
         self._state, self._applied = _ProxyState.LOADED, plan
+        self._confirmer.note_applied(plan.from_marathon.notice, plan.backends)
         self._renewal.start_orders(plan.settings)
 
     def _make_plan(self) -> ProxyPlan:
@@ -270,8 +283,11 @@ class IngressController:
             new_backends.append(backend._replace(slots=slots))
 
         self._applied = self._applied._replace(backends=new_backends)
+        notice = self._feed.latest.notice
         with contextlib.suppress(HaproxyError):
             await self._change_slots(old_backends, new_backends)
+            if self._state is _ProxyState.UNCERTAIN and new_backends != old_backends:
+                self._confirmer.note_applied(notice, new_backends)
 
     async def _test_and_report(self, plan: ProxyPlan, failure: str) -> None:
         """Start testing the applied plan, and report its state to Marathon and to `mesosctl status`.

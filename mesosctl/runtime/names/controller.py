@@ -30,6 +30,7 @@ from typing import NoReturn
 
 import msgspec
 
+from mesosctl.runtime.balancing.confirmer import Confirmer
 from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError
 from mesosctl.runtime.balancing.programs import notify_systemd
 from mesosctl.runtime.balancing.state_files import FRESH_ANSWER_SECONDS, STATUS_FILE, StatusWriter
@@ -38,11 +39,13 @@ from mesosctl.runtime.names import namespaces, published, records, resolv_conf, 
 from mesosctl.runtime.names.dead_connections import DeadConnections
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
+from mesosctl.runtime.names.identity import identify_agent
 from mesosctl.runtime.names.network_watch import NetworkWatch
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.systemd_resolved import DomainRegistration
 from mesosctl.runtime.names.unbound import Unbound, UnboundError
 from mesosctl.runtime.names.vips import VipBalancer, assign_addresses, probe_address
+from mesosctl.shared.marathon_model.answers.balancers import BalancerKind
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.shared.marathon_model.names import VIP_DOMAIN, NamedApp
 from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrouble
@@ -71,6 +74,12 @@ class NamesController:
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
         """Polls Marathon. `_feed.known` has the latest apps and leaders, and the addresses of hosts and VIPs."""
+        self._confirmer = Confirmer(
+            BalancerKind.NAMES,
+            self._feed,
+            settings.run_dir,
+            lambda: identify_agent(self._settings, self._feed.address_of),
+        )
         self._supervisor = supervisor = choose_supervisor(settings.run_dir)
         self._unbound, self._balancer = Unbound(settings, supervisor), VipBalancer(settings, supervisor)
         self._forwarder = ForwarderProcess(settings, supervisor)
@@ -120,6 +129,7 @@ class NamesController:
                 self._monitor_tasks(),
                 DeadConnections(self._balancer).watch(),
                 self._registration.run(),
+                self._confirmer.run(),
             )
             loops += map(asyncio.create_task, (stopping.wait(), *following, *watching))
             finished, _ = await asyncio.wait(loops, return_when=asyncio.FIRST_COMPLETED)
@@ -176,9 +186,12 @@ class NamesController:
 
         HAProxy is updated first, so that a VIP accepts connections by the time its name resolves.
         """
+        notice = self._feed.notice
         dns_records = await self._update_vips()
         if unbound_error := await _run_and_get_error(self._unbound.serve(dns_records)):
             self._last_errors[NamesTrouble.UPDATE] = unbound_error
+        if not self._last_errors[NamesTrouble.UPDATE]:
+            self._confirmer.note_applied(notice, self._balancer.backends)
         self._write_status()
 
     async def _update_vips(self) -> records.Records:

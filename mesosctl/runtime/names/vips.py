@@ -151,6 +151,10 @@ class VipBalancer(Haproxy):
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)  # HAProxy's chroot
 
     @property
+    def backends(self) -> Collection[ProxyBackend]:
+        return self._backends.values()
+
+    @property
     def has_vips(self) -> bool:
         return bool(self._backends)
 
