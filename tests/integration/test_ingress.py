@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from mesosctl.runtime.ingress.health import HEALTH_PATH
 from mesosctl.security import certificates
 from tests.integration.ingress_site import site
 from tests.ports import free_port
@@ -37,6 +38,7 @@ def test_rolling_upgrade_loses_no_request_and_routes_outlive_marathon(site):
     eventually(lambda: site.status()["tasks"] == 2 and site.states("/shop/web") == dict.fromkeys(urls, "served"))
     assert site.get("Shop.Example:80") == site.get("any", port=site.service_port) == "one /"
     assert site.get("other.example") == 404
+    assert site.get("shop.example", HEALTH_PATH) == f"one {HEALTH_PATH}"
     configuration = (site.folder / "run" / "haproxy.cfg").read_text()
 
     done = threading.Event()
@@ -81,6 +83,30 @@ def test_rolling_upgrade_loses_no_request_and_routes_outlive_marathon(site):
     site.start()
     assert site.get("shop.example") == "two /"
     assert "Marathon" in site.status()["trouble"]
+
+
+@pytest.mark.slow
+def test_the_health_url_fails_before_a_stop_and_without_both_marathon_and_tasks(site):
+    def ask():
+        return site.request("127.0.0.1", HEALTH_PATH)[:2]
+
+    site.deploy("/shop/web", "one", SHOP)
+    eventually(lambda: site.get("shop.example") == "one /")
+    assert ask() == (200, "ok\n")
+
+    site.process.terminate()
+    eventually(lambda: ask() == (503, "stopping\n"))
+    assert site.get("shop.example") == "one /"
+    site.stop()
+
+    dead, live = site.settings["marathons"]
+    site.settings["marathons"] = [dead]
+    site.start()
+    assert ask() == (200, "ok\n")
+    site.marathon("DELETE", "/v2/apps/shop/web?force=true")
+    eventually(lambda: ask() == (503, "cut-off\n"))
+    site.configure(marathons=[live])
+    eventually(lambda: ask() == (200, "ok\n"))
 
 
 @pytest.mark.slow
