@@ -18,6 +18,7 @@ fails. An `Obstacle` prevents the restart if its `check` fails. Their shell code
     keep_containers     records which containers run, turns live-restore on, and creates the folder $R
     prepared            tests whether this run has already called `keep_containers`
     settle              waits for the containers after the restart, restores daemon.json, and deletes $R
+    hold_ports          keeps the containers' ports open until `release_ports` (both in `published_ports.sh`)
     hold_tasks          stops the agent, and creates the folder $T
     tasks_held          tests whether this run has already called `hold_tasks`
     release_tasks       stops the tasks' old containers, starts the agent, and deletes $T
@@ -61,7 +62,7 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
     wait_for_containers = AroundRestart(
         name="wait for the containers after Docker has restarted",
         check=f'{preamble}[ ! -e "$R" ]',
-        apply=f"{preamble}settle",
+        apply=f"{preamble}{containers.read_script('published_ports.sh')}release_ports; settle",
     )
     restart_steps = (
         _wrap_with_task_replacement(service, facts, preamble + containers.build_shell_functions(agent_work_dir))
@@ -122,7 +123,7 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {kept} keep running",
             check=f'{preamble}! due || {{ survives_restart && {{ [ "$w" = 0 ] || prepared; }}; }}',
-            apply=f"{preamble}keep_containers",
+            apply=f"{preamble}{containers.read_script('published_ports.sh')}keep_containers && hold_ports",
         )
         return [keep]
 
