@@ -8,9 +8,11 @@ import socket
 import subprocess
 import time
 from contextlib import ExitStack, suppress
+from types import SimpleNamespace
 
 import pytest
 
+from mesosctl.runtime.balancing.haproxy import Haproxy
 from mesosctl.runtime.balancing.open_requests import LINGER_SECONDS, RequestWatch, update_watches
 from mesosctl.shared.marathon_model.answers.balancers import LeavingTask
 from tests.ports import free_port
@@ -44,6 +46,7 @@ class Proxy:
         self.master = folder / "master.sock"
         self.tasks = {name: stack.enter_context(socket.create_server(("127.0.0.1", 0))) for name in CASES}
         self.task_ends = {}
+        self.haproxy = Haproxy(SimpleNamespace(haproxy="/usr/sbin/haproxy", run_dir=str(folder)))
         ports = {name: free_port() for name in CASES}
 
         lines = ["defaults", "timeout connect 1m", "timeout client 5m", "timeout server 5m"]
@@ -81,7 +84,7 @@ class Proxy:
             name: RequestWatch(LeavingTask(1, (task.getsockname()[1],), speaks_http=CASES[name][1]), now=0)
             for name, task in self.tasks.items()
         }
-        asyncio.run(update_watches(list(watches.values()), self.master, routed, now=LINGER_SECONDS))
+        asyncio.run(update_watches(list(watches.values()), self.haproxy, routed, now=LINGER_SECONDS))
         return {name for name, watch in watches.items() if watch.is_busy}
 
 

@@ -6,7 +6,6 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Collection
-from pathlib import Path
 from typing import NamedTuple
 
 import aiohttp
@@ -14,7 +13,7 @@ import msgspec
 
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.balancing.follower import MarathonFollower
-from mesosctl.runtime.balancing.haproxy import HaproxyError
+from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.balancing.open_requests import RequestWatch, update_watches
 from mesosctl.shared.marathon_model.answers.balancers import BalancerKind, Confirmation, StopNotice
 
@@ -44,12 +43,12 @@ class Confirmer:
         self,
         kind: BalancerKind,
         follower: MarathonFollower,
-        run_dir: str,
+        haproxy: Haproxy,
         identify: Callable[[], BalancerIdentity | None],
     ) -> None:
         self._kind = kind
         self._follower = follower
-        self._master_socket = Path(run_dir, "master.sock")
+        self._haproxy = haproxy
         self._identify = identify
         follower.get_own_host = lambda: identity.host if (identity := identify()) else None
 
@@ -96,12 +95,11 @@ class Confirmer:
 
         routed = {slot for backend in self._backends for slot in backend.slots if slot}
         try:
-            await update_watches(watches, self._master_socket, routed, now)
-        except (HaproxyError, OSError) as error:
+            await update_watches(watches, self._haproxy, routed, now)
+        except (HaproxyError, OSError):
             # HAProxy need not run on a host that has nothing to serve. Otherwise it is probably reloading.
-            is_off = not self._backends and isinstance(error, FileNotFoundError | ConnectionRefusedError)
             for watch in watches:
-                watch.is_busy = not is_off and now < watch.deadline
+                watch.is_busy = bool(self._backends) and now < watch.deadline
         return frozenset(watch.task.serial for watch in watches if watch.is_busy)
 
     async def _send(self, confirmation: Confirmation) -> None:

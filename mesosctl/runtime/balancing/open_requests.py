@@ -7,20 +7,17 @@ module reads the list of sessions. In TCP mode, it also asks the kernel which si
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from enum import Enum, auto
-from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.runtime.balancing.haproxy import HaproxyError
+from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.shared.marathon_model.answers.balancers import CONFIRM_SECONDS, LeavingTask
 
 LINGER_SECONDS = 2.0
 """The time for a transfer without a known end. What lasts longer counts as a stream."""
-_QUERY_SECONDS = 10.0
 _HAS_CONTENT_LENGTH = 0x1
 """A bit of the response's flags in `show sess`."""
 _ADDRESSES = re.compile(r"\n  backend=.*?(?: addr=\S+:(\d+))?\n  server=.* addr=(\S+):(\d+)")
@@ -104,7 +101,7 @@ class RequestWatch:
 
 
 async def update_watches(
-    watches: Sequence[RequestWatch], master_socket: Path, routed: Collection[tuple[str, int]], now: float
+    watches: Sequence[RequestWatch], haproxy: Haproxy, routed: Collection[tuple[str, int]], now: float
 ) -> None:
     """Give each watch the current sessions of its task. Raises HaproxyError or OSError.
 
@@ -114,7 +111,7 @@ async def update_watches(
     ports = {port for watch in watches for port in watch.task.ports}
     by_port: dict[int, list[ProxySession]] = defaultdict(list)
     has_tcp = False
-    for session in await list_sessions(master_socket):
+    for session in await list_sessions(haproxy):
         if session.port in ports and (session.host, session.port) not in routed:
             by_port[session.port].append(session)
             has_tcp |= session.kind is SessionKind.TCP
@@ -124,15 +121,15 @@ async def update_watches(
         watch.update([session for port in watch.task.ports for session in by_port[port]], sockets, now)
 
 
-async def list_sessions(master_socket: Path) -> list[ProxySession]:
-    """Return the sessions of all workers, including those from before a reload. Raises HaproxyError or OSError."""
-    workers = re.findall(r"(?m)^(\d+) +worker", await _query_master(master_socket, "show proc"))
+async def list_sessions(haproxy: Haproxy) -> list[ProxySession]:
+    """Return the sessions of all workers, including those from before a reload. Raises HaproxyError."""
+    workers = await haproxy.list_workers()
     if not workers:
         raise HaproxyError("HAProxy lists no worker")
 
     sessions: list[ProxySession] = []
     for worker in workers:
-        dump = await _query_master(master_socket, f"@!{worker} show sess all")
+        dump = await haproxy.ask("show sess all", worker)
         # A dump has at least the session of this query. A reload can cut it short, which would hide requests.
         if not dump.startswith("0x") or not dump.endswith("\n\n"):
             raise HaproxyError(f"HAProxy's worker {worker} does not list its sessions")
@@ -156,15 +153,6 @@ def _classify_session(entry: str) -> SessionKind:
     if int(status) < 200 or (int(flags, 16) & _HAS_CONTENT_LENGTH and state != "MSG_TUNNEL"):
         return SessionKind.REQUEST
     return SessionKind.OPEN_ENDED
-
-
-async def _query_master(master_socket: Path, command: str) -> str:
-    async with asyncio.timeout(_QUERY_SECONDS):
-        reader, writer = await asyncio.open_unix_connection(master_socket)
-        with contextlib.closing(writer):
-            writer.write(f"{command}\n".encode())
-            writer.write_eof()
-            return (await reader.read()).decode(errors="replace")
 
 
 async def _read_sockets(remote_ports: Collection[int]) -> Sockets:

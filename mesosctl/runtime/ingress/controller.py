@@ -80,12 +80,12 @@ class IngressController:
         self._feed = RouteFeed(lambda: self._settings, self._changed)
         """Fetches the routes from Marathon."""
         self._reporter = IngressReporter(self._feed)
-        self._confirmer = Confirmer(BalancerKind.INGRESS, self._feed, self._settings.run_dir, self._identify)
         self._findings = IngressFindings(self._changed)
         """Tests the served host names and the connections to the tasks, and keeps the results."""
 
         self._supervisor = choose_supervisor(self._settings.run_dir)
         self._haproxy = Haproxy(self._settings, self._supervisor)
+        self._confirmer = Confirmer(BalancerKind.INGRESS, self._feed, self._haproxy, self._identify)
         self._acme_client = Dehydrated()
         self._renewal = CertificateRenewal(self._settings.acme_dir, self._acme_client.order, self._changed)
         self._planner = Planner(self._renewal.select_names)

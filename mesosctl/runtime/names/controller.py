@@ -74,15 +74,15 @@ class NamesController:
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
         """Polls Marathon. `_feed.known` has the latest apps and leaders, and the addresses of hosts and VIPs."""
-        self._confirmer = Confirmer(
-            BalancerKind.NAMES,
-            self._feed,
-            settings.run_dir,
-            lambda: identify_agent(self._settings, self._feed.address_of),
-        )
         self._supervisor = supervisor = choose_supervisor(settings.run_dir)
         self._unbound, self._balancer = Unbound(settings, supervisor), VipBalancer(settings, supervisor)
         self._forwarder = ForwarderProcess(settings, supervisor)
+        self._confirmer = Confirmer(
+            BalancerKind.NAMES,
+            self._feed,
+            self._balancer,
+            lambda: identify_agent(self._settings, self._feed.address_of),
+        )
         self._registration = DomainRegistration(settings)
         """Keeps the cluster's domains registered with systemd-resolved."""
         self._network = NetworkWatch(settings, script=settings_file.with_name("network"))

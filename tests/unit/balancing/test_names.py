@@ -14,6 +14,7 @@ from mesosctl.runtime.docker.create import ContainerSettings, build_create_reque
 from mesosctl.runtime.marathon.api.names import NameTable
 from mesosctl.runtime.names import records, resolv_conf, routing
 from mesosctl.runtime.names.feed import NameFeed
+from mesosctl.runtime.names.identity import identify_agent
 from mesosctl.runtime.names.published import ContainerResolver
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import assign_addresses
@@ -265,3 +266,13 @@ def test_another_runtime_gets_a_warning_and_no_names():
 )
 def test_an_inventory_in_which_names_cannot_work_is_refused(more, message):
     assert any(message in error.message for error in inventory(more).errors)
+
+
+@pytest.mark.parametrize(
+    ("addresses", "host"),
+    [({"a": "", "b": "127.0.1.1"}, "b"), ({"a": ""}, None), ({"a": "127.0.0.1", "b": "127.0.0.2"}, None)],
+)
+def test_an_agent_confirms_only_if_it_knows_which_one_it_is(addresses, host):
+    settings = NamesSettings(marathons=(), agents=tuple(addresses), work_dir="", run_dir="", address="", vip_network="")
+    identity = identify_agent(settings, addresses.get)
+    assert (identity and identity.host) == host
