@@ -76,5 +76,5 @@ def test_ingress_serves_https_outlives_marathon_and_goes_without_a_trace(make_la
 
         cluster.mesosctl("reset", "--data", "--yes-really", cluster.lab.name)
         assert cluster.sh("h2", "ls -d /etc/mesos-* /var/lib/mesos-* /opt/mesos 2>/dev/null || true") == ""
-        assert cluster.sh("h2", "systemctl list-units --all --plain --no-legend mesos-ingress.service") == ""
+        assert cluster.sh("h2", "systemctl list-units --all --plain --no-legend 'mesos-ingress*'") == ""
         assert cluster.sh("h2", "dpkg-query -W -f '${db:Status-Status}' haproxy || true") != "installed"

@@ -90,6 +90,7 @@ def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: Lab
         eventually(lambda: tasks.work("intranet"))
 
         cluster.sh("h2", "systemctl stop mesos-names")
+        assert cluster.sh("h2", "ss -Hlntu 'sport = :53'") == ""
         assert (tasks.resolve("intranet"), tasks.resolve("leader.mesos")) == ({"192.0.2.7"}, {""})
         assert cluster.status()["names"]["missing"] == ["h2"]
         cluster.sh("h1", "systemctl stop marathon")

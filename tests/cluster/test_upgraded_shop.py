@@ -28,6 +28,7 @@ pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
 SERVER = "zookeeper master marathon agent"
 ROLES = {"h1": f"{SERVER} ingress", "h2": SERVER, "h3": SERVER}
+LIST_TRAFFIC_UNITS = "systemctl list-units --plain --no-legend 'mesos-names-*' 'mesos-ingress-*'"
 LIST_CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
 
 
@@ -94,9 +95,12 @@ def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
         with losing_nothing("backup", previous, customers, ends_with_version=LAST_VERSION):
             previous.mesosctl("backup", *backup)
         with losing_nothing("upgrade", cluster, customers, ends_with_version=__version__):
-            cluster.mesosctl("upgrade", "--yes")
+            assert "may briefly interrupt" in cluster.mesosctl("upgrade", "--yes").stdout
+            assert len(cluster.sh("h1", LIST_TRAFFIC_UNITS).splitlines()) == 5
         with losing_nothing("rollback", previous, customers, ends_with_version=LAST_VERSION):
-            cluster.mesosctl("rollback", "--yes")
+            rollback = cluster.mesosctl("rollback", "--yes")
+            assert "cannot take over HAProxy" in rollback.stdout + rollback.stderr
+            assert cluster.sh("h1", LIST_TRAFFIC_UNITS) == ""
         with losing_nothing("second upgrade", cluster, customers, ends_with_version=__version__):
             cluster.mesosctl("upgrade", "--yes")
             cluster.mesosctl("upgrade", "--finalize", "--yes")
@@ -104,3 +108,9 @@ def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
             cluster.mesosctl("restore", *backup)
     cluster.mesosctl("plan")
     cluster.comes_to_break(set())
+
+    assert "port-foreign" in previous.mesosctl("bootstrap", "--yes", expect=4).stderr
+    cluster.mesosctl("plan")
+    previous.mesosctl("bootstrap", "--yes", "--accept", "port-foreign")
+    assert [cluster.sh(host, LIST_TRAFFIC_UNITS) for host in ROLES] == ["", "", ""]
+    eventually(lambda: customers.ask("GET", "/orders").status == 200)

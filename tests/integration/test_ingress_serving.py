@@ -23,6 +23,7 @@ from typing import NamedTuple
 import pytest
 
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
+from mesosctl.runtime.ingress.listeners import list_ports_of
 from mesosctl.shared.marathon_model import App
 from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
 from tests.ports import free_port
@@ -283,7 +284,7 @@ def test_a_load_returns_only_when_the_new_worker_serves_and_fails_if_none_does(t
         )
 
     async def reloads():
-        haproxy = Haproxy(SimpleNamespace(haproxy=HAPROXY, run_dir=str(folder)))
+        haproxy, successor = (Haproxy(SimpleNamespace(haproxy=HAPROXY, run_dir=str(folder))) for _ in range(2))
         try:
             for port in (free_port(), free_port(), free_port()):
                 await haproxy.load(configuration(port))
@@ -292,8 +293,19 @@ def test_a_load_returns_only_when_the_new_worker_serves_and_fails_if_none_does(t
             with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(HaproxyError, match="in the log"):
                 await haproxy.load(configuration(taken.getsockname()[1]))
             await haproxy.run_commands(["set server app/s0 state maint"])
-            await haproxy.load(configuration(free_port()))
+            await haproxy.load(configuration(port := free_port()))
+            assert await haproxy.read_slots() == {"app": [None]}
+            await haproxy.run_commands(["set server app/s0 state ready"])
+
+            # A second controller finds the slots, and takes over the port that the first HAProxy still has.
+            assert await successor.read_slots() == {"app": [("127.0.0.1", 1)]}
+            assert list_ports_of(await successor.find_worker()) == {port}
+            await successor.load(configuration(port))
+            await successor.load(configuration(port))
+            await asyncio.to_thread(eventually, lambda: haproxy.has_exited)
+            socket.create_connection(("127.0.0.1", port), 60).close()
         finally:
+            await successor.stop()
             await haproxy.stop()
 
     asyncio.run(reloads())

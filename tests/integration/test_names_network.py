@@ -139,6 +139,11 @@ def test_traffic_to_vips_never_takes_the_default_route_and_the_controller_repair
     assert machine.sh("iptables -S INPUT").count("mesos-names") == 4
     eventually(lambda: machine.findings() == [])
 
+    forwarder = machine.sh("pgrep --parent $(cat /run/controller) --full 'names[.]forwarder'").strip()
+    machine.sh(f"kill -STOP {forwarder}")
+    eventually(lambda: machine.findings() == ["resolver"])
+    assert machine.sh(f"cd {service.RUN_DIR}/tasks; cat host.conf bridge.conf").count(RESOLVER) == 2
+
 
 @pytest.mark.slow
 def test_what_the_controller_cannot_repair_is_reported_and_found_by_the_probe(machine):
@@ -189,6 +194,7 @@ def test_a_healthy_task_to_which_haproxy_cannot_connect_is_found(tmp_path):
             return tasks
         finally:
             await balancer.stop()
+            await asyncio.to_thread(eventually, lambda: balancer.has_exited)
 
     with private_network(), socket.create_server((reachable.host, reachable.port)):
         assert asyncio.run(asyncio.wait_for(unreachable_tasks(), 120)) == {closed}

@@ -14,28 +14,35 @@ release_tasks() {
 	done
 }
 
-rm -f "$run_dir/status.json"
+# delete_units UNIT…: also deletes this script and the drop-in that runs it.
+delete_units() {
+	(cd "$units" && rm -f "$@" "$0" "$service.service.d/traffic.conf")
+	rmdir --ignore-fail-on-non-empty "$units/$service.service.d"
+	[ "$(systemctl is-system-running)" = stopping ] || systemctl daemon-reload
+}
 
-if [ -n "${MESOS_CONTROLLER_UNIT-}" ]; then
-	jobs=$(list_jobs)
-	# The pause after a crash is here instead of in RestartSec, during which a stop would not run this script.
-	case $jobs in *" stop "* | *" restart "*) ;; *) sleep 1 && jobs=$(list_jobs) ;; esac
-	case $jobs in *" stop "*) ;; *) exit 0 ;; esac
-else
-	# The unit of mesosctl 0.7 or earlier is back, whose controller starts the programs itself. Waiting for open
-	# connections would keep the ports closed.
-	systemctl stop --no-block "$service-haproxy.service"
-	systemctl kill "$service-haproxy.service"
+rm -f "$run_dir/status.json"
+set --
+for unit in haproxy.service unbound.service resolver.service resolver.socket; do
+	[ ! -f "$units/$service-$unit" ] || set -- "$@" "$service-$unit"
+done
+
+if [ -z "${MESOS_CONTROLLER_UNIT-}" ]; then
+	# The unit of mesosctl 0.7 or earlier is back, whose controller starts the programs itself. This order keeps the gap
+	# short: the programs serve during the slow daemon-reload, and without its file HAProxy waits for no connection.
+	delete_units "$@" "$slice"
+	release_tasks
+	systemctl stop "$@" "$slice"
+	systemctl reset-failed "$@" 2>/dev/null
+	exit 0
 fi
 
-release_tasks
-set --
-for file in "$units/$service"-*.socket "$units/$service"-*.service "$units/$slice"; do
-	[ ! -f "$file" ] || set -- "$@" "${file##*/}"
-done
-systemctl stop "$@"
-
-cd "$units" || exit
-rm -f "$@" "$0" "$service.service.d/traffic.conf"
-rmdir --ignore-fail-on-non-empty "$service.service.d"
-[ "$(systemctl is-system-running)" = stopping ] || systemctl daemon-reload
+jobs=$(list_jobs)
+# The pause after a crash is here instead of in RestartSec, during which a stop would not run this script.
+case $jobs in *" stop "* | *" restart "*) ;; *) sleep 1 && jobs=$(list_jobs) ;; esac
+case $jobs in *" stop "*)
+	release_tasks
+	systemctl stop "$@" "$slice"
+	delete_units "$@" "$slice"
+	;;
+esac

@@ -154,6 +154,7 @@ ExecStart=/usr/bin/env {shlex.join(spec.command)} $ARGUMENTS{descriptors}
 SyslogIdentifier={self._service}
 Slice={self._slice}
 KillSignal={spec.stop_signal.name}
+SuccessExitStatus={spec.stop_signal.name}
 {stopping}
 Restart=always
 RestartSec=500ms
