@@ -441,4 +441,4 @@ def test_the_result_repeats_a_warning_about_data(monkeypatch: pytest.MonkeyPatch
         {"/web": SimpleNamespace(id="/web", addresses=(), crash_loop=None, desired_instances=1)}
     )
     tracker.report(["/web"], tracking.Reached.DEPLOYED)
-    assert [warning.code for warning in tracker.outcome[0].access.warnings] == ["unpinned-host-path"]
+    assert [warning.code for warning in tracker.conclude()[0].access.warnings] == ["unpinned-host-path"]

@@ -80,4 +80,4 @@ def warn_of_stale_balancers(marathon: Marathon, spec: RunSpec) -> Iterator[AppWa
 def _may_speak_for(request: web.Request, host: str) -> bool:
     """Return whether the caller may report for a host. An ingress is `ingress@HOST`, but all agents share `names`."""
     login = get_non_admin_login(request)
-    return not login or login.kind == BalancerKind.NAMES or login.name.rpartition("@")[2] == host
+    return not login or login.kind == "names" or login.name.rpartition("@")[2] == host
