@@ -81,6 +81,7 @@ slow-tests:
           - volumes
           - ingress
           - names
+          - traffic
           - networks
           - health
           - advice

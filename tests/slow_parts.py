@@ -43,6 +43,7 @@ FEATURES = {
         "integration/test_ingress",
     ),
     "names": ("cluster/test_names", "cluster/test_network_managers", "integration/test_name*"),
+    "traffic": ("cluster/test_traffic",),
     "networks": (
         "cluster/test_entries",
         "cluster/test_readers",
@@ -60,6 +61,7 @@ FEATURES = {
         "cluster/test_hosts_differ",
         "cluster/test_other_owners",
         "cluster/test_patch*",
+        "cluster/test_upgraded_settings",
     ),
     "security": (
         "cluster/test_absence",

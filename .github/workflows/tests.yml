@@ -36,6 +36,7 @@ jobs:
           - volumes
           - ingress
           - names
+          - traffic
           - networks
           - health
           - advice

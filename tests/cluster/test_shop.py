@@ -89,8 +89,17 @@ def booted(cluster, host):
 
 
 @pytest.mark.parametrize("site", [(GATE["tutorial"], ImageKind.BAKED)], indirect=True, ids=["baked"])
-def test_the_tutorial_leads_to_a_shop_behind_https(cluster, desk):
+def test_the_tutorial_leads_to_a_shop_behind_https(cluster, desk, tmp_path):
     open_shop(cluster, desk)
+
+    # With a single address, the customers have no other ingress host to turn to.
+    (tmp_path / "ca.pem").write_text(desk.type("cat ~/.local/state/mesosctl/mesos/ca.pem"))
+    customers = Customers([cluster.lab.host("h1").address], tmp_path / "ca.pem")
+    with customers.shopping():
+        desk.type("mesosctl restart mesos-names --yes")
+        desk.type("mesosctl restart mesos-ingress --limit h1 --yes")
+    assert customers.list_confirmed_orders()
+    assert failed(customers.visits + customers.orders) == []
 
 
 @pytest.mark.slow
