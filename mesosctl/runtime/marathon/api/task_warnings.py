@@ -50,10 +50,13 @@ def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarn
 
     if kills:
         # One event can stand for several kills. Its message begins with "instance on HOST did not stop".
-        other_kills = sum(event.count for event in kills) - 1
-        message = f"an {kills[-1].message}" + (f", like {other_kills} more" if other_kills else "")
+        kill_count = sum(event.count for event in kills)
+        message = f"an {kills[-1].message}" + (f" ({kill_count} instances in all)" if kill_count > 1 else "")
         field = "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"
-        fix = f"it may have lost work. Make the program exit on SIGTERM, or raise {field}"
+        fix = (
+            f"it may have lost work. Make the program exit on SIGTERM, or raise {field}. That time must also cover "
+            "the longest request, because it replaces the wait for open requests"
+        )
         if not isinstance(spec, Pod) and spec.container and spec.container.type == "DOCKER":
             fix += ". If it needs another signal, as PostgreSQL needs SIGINT, set Docker's parameter stop-signal"
         yield AppWarning(code=WarningCode.GRACE_EXCEEDED, message=message, fix=fix)
