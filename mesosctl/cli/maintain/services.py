@@ -146,7 +146,7 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
     restarts first, and the others follow in batches. Tasks keep running. Each service must be ready before the next one
     restarts, and the command stops at the first failure.
 
-    While the ingress restarts on a host, its ports there are closed. Clients must then use another ingress host.
+    The ingress, DNS names and VIPs keep serving, and their connections stay open.
 
     \b
     Examples:
