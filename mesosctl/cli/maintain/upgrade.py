@@ -78,7 +78,8 @@ def upgrade(
     """
     session = Session(inventory, options)
     if finalize:
-        return session.perform(Finalize(), FinalizeView(session, diff=diff), yes=yes, dry_run=dry_run)
+        view = FinalizeView(session, diff=diff)
+        return session.perform(Finalize(), view, yes=yes, dry_run=dry_run, accepted=accepted)
     operation = Upgrade(choice.parse_target_versions(session.cluster, to))
     return session.perform(operation, UpgradeView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 

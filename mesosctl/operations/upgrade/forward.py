@@ -23,6 +23,7 @@ from mesosctl.operations.upgrade import canary, choice, host_settings, package_v
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
+from mesosctl.tasks.safety_checks import downgrade
 from mesosctl.tasks.status import HostStatus
 
 
@@ -142,6 +143,9 @@ class Finalize(Operation[FinalizePlan, Outcome]):
     tries_proxy = True  # in `host_settings.plan_update`
 
     def plan(self, context: ClusterReader) -> FinalizePlan:
+        # Only the newer mesosctl knows which settings complete its upgrade.
+        refuse(downgrade.find_refusals(context.cluster, context.facts), context.accepted, command="upgrade --finalize")
+
         statuses, status_report = canary.gather_statuses(context)
         is_upgraded = any(host.former_version for host in statuses.values())
         if not is_upgraded and _has_version_of_mesosctl(context):

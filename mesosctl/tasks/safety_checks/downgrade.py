@@ -30,7 +30,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         (),
         f"the cluster runs version {newest} (on {host_list(list(newer), 60)}), and this mesosctl would install the "
         f"older {__version__}",
-        f"install mesosctl {newest} on this machine. To undo an upgrade, run that version's `mesosctl rollback`",
+        f"install mesosctl {newest} on this machine. Its `rollback` undoes an upgrade that is not finalized yet. "
+        "Make a backup before any other downgrade, because the older version may be unable to read the stored data",
         may_be_accepted=True,
     )
 

@@ -38,3 +38,9 @@ def test_a_newer_runtime_on_one_server_needs_consent(cli, hosts, command, versio
 def test_a_newer_release_that_is_not_in_use_does_not_count(cli, hosts, version):
     install(hosts["m2"], version, unused="0.9.0")
     assert "downgrade" not in cli("bootstrap -y").err
+
+
+def test_an_older_mesosctl_does_not_finalize(cli, hosts):
+    install(hosts["m2"], "0.8.1")
+    assert "install mesosctl 0.8.1" in cli("upgrade --finalize -y", ExitCode.REFUSED).err
+    assert hosts.written == []
