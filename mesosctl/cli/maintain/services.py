@@ -62,7 +62,8 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     session = Session(inventory, options, uses_proxy=False)
     view = StartView(session)
     code = session.perform(StartCluster(), view, yes=True, dry_run=dry_run)
-    if view.failed_hosts:
+    shows_status = options.output == "text"
+    if view.failed_hosts and shows_status:
         status = wait_until_settled(session.status, timeout=SETTLE_SECONDS_AFTER_FAILURE)
         status_table.show_partly_started_cluster(session.cluster, status, view.failed_hosts)
     if dry_run or code is not ExitCode.OK:
