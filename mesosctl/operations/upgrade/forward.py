@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from mesosctl.engine.failure_causes import adapt_fix_to_command
 from mesosctl.inspection import unfinished_upgrade
 from mesosctl.model import Host
+from mesosctl.model.distribution import MesosKind
 from mesosctl.model.report import Report
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
@@ -178,7 +179,7 @@ def _has_version_of_mesosctl(context: ClusterReader) -> bool:
     If they do not, a release may change nothing but the hosts' settings, and `upgrade` then leaves no previous version.
     """
     cluster = context.cluster
-    if cluster.distribution == "bundled":
+    if cluster.mesos_kind is MesosKind.BUNDLED:
         return True
     return installs_own_runtime(cluster) and any(
         find_runtime_version(cluster, facts) for facts in context.facts.values()

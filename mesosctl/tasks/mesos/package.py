@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Bundle, Clusterd, MesosTarball
+from mesosctl.model.distribution import Bundle, Clusterd, MesosKind, MesosTarball
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
@@ -109,7 +109,7 @@ def find_runtime_version(cluster: Cluster, facts: Facts) -> str:
 
 def installs_own_runtime(cluster: Cluster) -> bool:
     """Return whether the bundled programs come from this mesosctl, and not from a tarball in the inventory."""
-    return cluster.distribution == "bundled" or _has_apache_programs(cluster)
+    return cluster.mesos_kind is MesosKind.BUNDLED or _has_apache_programs(cluster)
 
 
 def _has_apache_programs(cluster: Cluster) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from mesosctl import __version__
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
+from mesosctl.model.distribution import MesosKind
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
@@ -45,4 +46,4 @@ def _parse(version: str) -> tuple[int, ...]:
 def _replaces_apache(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the installed versions are those of Apache Mesos, which cannot be compared with ours."""
     programs = (program for host in facts.values() for program in (host.mesos.master, host.mesos.agent) if program)
-    return cluster.distribution == "bundled" and any(program.runtime == APACHE for program in programs)
+    return cluster.mesos_kind is MesosKind.BUNDLED and any(program.runtime == APACHE for program in programs)
