@@ -9,7 +9,8 @@ update that explains why.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -81,30 +82,35 @@ class OfferAcceptor:
             left += offer.resources
 
         tasks_before = len(agent.tasks)
-        for operation in call.operations:
-            self._offered_shared_volumes = left.select_shared() + self._offered_shared_volumes
-            left = self._perform_operation(framework, agent, set_allocation_role(operation, role), left)
+        try:
+            for operation in call.operations:
+                self._offered_shared_volumes = left.select_shared() + self._offered_shared_volumes
+                framework.counters["operations", operation.type] += 1
+                for step in self._split_into_steps(framework, agent, set_allocation_role(operation, role)):
+                    left = step(left)
+        finally:
+            # The offers are gone, so after an unexpected error nothing else would ever free their resources.
+            if left:
+                self._state.allocator.recover_resources(framework.id, agent.id, left, call.filters or Filters())
 
-        if left:
-            self._state.allocator.recover_resources(framework.id, agent.id, left, call.filters or Filters())
-            if len(agent.tasks) > tasks_before:
-                # A task was launched, and the framework's next task may be waiting for the rest of the resources. So
-                # offer the rest again soon, even if the call has not set a short refusal time in `filters`.
-                self._offers.on_resources_freed(agent.id)
+        if left and len(agent.tasks) > tasks_before:
+            # A task was launched, and the framework's next task may be waiting for the rest of the resources. So offer
+            # the rest again soon, even if the call has not set a short refusal time in `filters`.
+            self._offers.on_resources_freed(agent.id)
 
-    def _perform_operation(
-        self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation, left: Resources
-    ) -> Resources:
-        """Perform one operation on what is left of the offers, and return what is left afterwards."""
-        framework.counters["operations", operation.type] += 1
+    def _split_into_steps(
+        self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation
+    ) -> list[Callable[[Resources], Resources]]:
+        """Return the steps of an operation. Each accepts what is left of the offers, and returns what it leaves.
+
+        Each task of a LAUNCH is a step, so that the tasks before a failed one keep their resources.
+        """
         if operation.type is _Type.LAUNCH and operation.launch:
-            for task in operation.launch.task_infos:
-                left = self._launch_task(framework, agent, task, left)
-            return left
+            return [partial(self._launch_task, framework, agent, task) for task in operation.launch.task_infos]
         if operation.type is _Type.LAUNCH_GROUP and operation.launch_group:
             group = operation.launch_group
-            return self._launch_group(framework, agent, group.task_group.tasks, group.executor, left)
-        return self._convert_resources(framework, agent, operation, left)
+            return [partial(self._launch_group, framework, agent, group.task_group.tasks, group.executor)]
+        return [partial(self._convert_resources, framework, agent, operation)]
 
     def _launch_task(self, framework: Framework, agent: RegisteredAgent, task: TaskInfo, left: Resources) -> Resources:
         """Validate and authorize a task, record it, and send it to the agent. Return what is left of the offers.

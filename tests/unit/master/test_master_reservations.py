@@ -410,3 +410,66 @@ def test_a_volume_keeps_its_reservation(cluster: Cluster) -> None:
     assert "cannot be unreserved directly" in text
     perform(cluster, "UNRESERVE", resources=[disk(40)])
     assert checkpointed(cluster) == "disk:60:v"
+
+
+def test_a_shared_volume_in_use_is_not_destroyed() -> None:
+    cluster = Cluster()
+    cluster.register()
+    capabilities = [{"type": name} for name in ("MULTI_ROLE", "SHARED_RESOURCES", "RESERVATION_REFINEMENT")]
+    cluster.subscribe(roles=["eng"], capabilities=capabilities)
+    shared = volume(60, shared={})
+    accept(cluster, (("RESERVE", {"resources": [disk(100)]}), ("CREATE", {"volumes": [shared]})))
+    reader = task("reader")
+    reader["resources"].append(shared)
+    launch(cluster, reader)
+
+    status = try_operation(cluster, "DESTROY", {"volumes": [shared]})
+    assert status.message.startswith("Persistent volumes in use")
+    assert cluster.master.state.agents[AGENT].total.persistent_volumes()
+
+
+def try_operation(cluster: Cluster, kind: str, fields: dict[str, Any]) -> Any:
+    """Accept the framework's offer with one operation, and return the operation's status."""
+    attempt = {"type": kind, "id": {"value": "attempt"}, kind.lower(): fields}
+    cluster.call("s1", "ACCEPT", FRAMEWORK, offer_ids=[{"value": cluster.offer()}], operations=[attempt])
+    (event,) = cluster.take("s1", "UPDATE_OPERATION_STATUS")
+    return event.update_operation_status.status
+
+
+def count_offered_cpus(cluster: Cluster) -> float:
+    cluster.clock.advance(6)
+    return sum(offer.resources.scalar("cpus") for offer in cluster.master.state.offers.values())
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "state", "stored"),
+    [
+        ("RESERVE", {"resources": [disk(0)]}, "FINISHED", "disk:100"),
+        ("RESERVE", {"resources": [disk(0), disk(5)]}, "FINISHED", "disk:105"),
+        ("UNRESERVE", {"resources": [disk(0), disk(5)]}, "FINISHED", "disk:95"),
+        ("CREATE", {"volumes": [volume(0)]}, "ERROR", "disk:100"),
+        ("DESTROY", {"volumes": [volume(0)]}, "ERROR", "disk:100"),
+        ("GROW_VOLUME", {"volume": volume(0), "addition": disk(5)}, "ERROR", "disk:100"),
+        ("GROW_VOLUME", {"volume": volume(5), "addition": disk(0)}, "ERROR", "disk:100"),
+        ("SHRINK_VOLUME", {"volume": volume(0), "subtract": {"value": 0}}, "ERROR", "disk:100"),
+    ],
+)
+def test_an_amount_of_zero_costs_no_offer(cluster: Cluster, kind, fields, state, stored) -> None:
+    perform(cluster, "RESERVE", resources=[disk(100)])
+    cluster.clock.advance(6)
+
+    assert try_operation(cluster, kind, fields).state == f"OPERATION_{state}"
+    assert checkpointed(cluster) == stored
+    assert count_offered_cpus(cluster) == 2
+
+
+def test_an_unexpected_error_frees_what_the_earlier_tasks_have_left(cluster: Cluster, monkeypatch) -> None:
+    def validate_task(task_info, *_):
+        if task_info.task_id.value == "second":
+            raise RuntimeError("a bug")
+
+    monkeypatch.setattr("mesosctl.runtime.master.accept_offers.validate_task", validate_task)
+    half_a_cpu = {"resources": [resource("cpus", 0.5), resource("mem", 32)]}
+    with pytest.raises(RuntimeError):
+        launch(cluster, task("first") | half_a_cpu, task("second") | half_a_cpu)
+    assert count_offered_cpus(cluster) == 1.5

@@ -249,6 +249,8 @@ def _validate_volumes(volumes: Iterable[Resource]) -> Problem:
             return "Not a persistent volume: Read-only persistent volume not supported"
         if disk.volume.host_path is not None:
             return "Expecting 'host_path' to be unset for persistent volume"
+        if not resources:
+            return "Not a persistent volume: The size must be greater than zero"
         if resources.select_unreserved():
             return "Persistent volumes cannot be created from unreserved resources"
     return None
@@ -261,8 +263,11 @@ def _validate_dynamically_reserved(resource: Resources) -> Problem:
 
 
 def _parse_separately(resources: Iterable[Resource]) -> list[Resources]:
-    """Return a separate `Resources` for each message. Raises ResourcesError if a message is invalid."""
-    return [Resources.from_messages([resource]) for resource in resources]
+    """Return a separate `Resources` for each message, except for amounts of zero, which convert nothing.
+
+    Raises ResourcesError if a message is invalid.
+    """
+    return [parsed for resource in resources if (parsed := Resources.from_messages([resource]))]
 
 
 def _get_volume_key(resource: Resource) -> tuple[str, str]:
