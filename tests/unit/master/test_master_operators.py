@@ -7,6 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from mesosctl.runtime.authorization import ANYTHING
+from mesosctl.runtime.master.views.roles import make_roles_view
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.quota import QuotaConfig, QuotaRequest
 from mesosctl.runtime.protocol.resources import WeightInfo
@@ -278,3 +280,18 @@ def test_an_operator_ends_a_framework(cluster: Cluster) -> None:
     cluster.master.teardown(FRAMEWORK)
     assert "s1" in cluster.closed
     assert FRAMEWORK in cluster.master.state.completed
+
+
+@pytest.mark.parametrize(("cpus", "reserved"), [("cpus:2", 0), ("cpus(eng/web):2", 2)])
+def test_a_parent_role_sums_the_offers_and_reservations_of_its_subroles(cpus: str, reserved: int) -> None:
+    cluster = Cluster()
+    cluster.register(resources=f"{cpus};mem:1024")
+    cluster.master.state.weights["eng"] = 2.0
+    cluster.subscribe(roles=["eng/web"])
+    cluster.offer()
+
+    roles = make_roles_view(cluster.master.state, ANYTHING)["roles"]
+    assert [role["name"] for role in roles] == ["eng", "eng/web"]
+    for role in roles:
+        amounts = (role["allocated"], role["offered"], role["reserved"], role["quota"]["consumed"])
+        assert [amount.get("cpus", 0) for amount in amounts] == [0, 2, reserved, reserved]

@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.pieces import batches, map_in_turns
-from mesosctl.runtime.master.records import NOTHING, Framework
+from mesosctl.runtime.master.records import Framework
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.views.frameworks import sum_offered_resources
 from mesosctl.runtime.protocol.resources import Value
@@ -66,9 +66,9 @@ def sum_held_by_role(state: State) -> dict[str, Resources]:
     return (Resources.total(used) + sum_offered_resources(state.offers.values())).allocations()
 
 
-def sum_with_subroles(held: Mapping[str, Resources], role: str) -> Resources:
-    """Return what a role and all its subroles hold together. `held` has the resources of each single role."""
-    return Resources.total(resources for name, resources in held.items() if name == role or is_below(name, role))
+def sum_with_subroles(by_role: Mapping[str, Resources], role: str) -> Resources:
+    """Return the resources of a role and all its subroles together."""
+    return Resources.total(resources for name, resources in by_role.items() if name == role or is_below(name, role))
 
 
 def sum_reserved_by_role(state: State) -> dict[str, Resources]:
@@ -79,12 +79,16 @@ def make_roles_view(state: State, permit: Permit) -> Json:
     """Return the response of `/roles`, with only the roles that the caller is authorized to see."""
     visible_roles = (role for role in list_known_roles(state) if permit.allows("view_roles", role.name))
     reserved = sum_reserved_by_role(state)
-    return {"roles": [_make_role_entry(state, role, reserved.get(role.name, NOTHING)) for role in visible_roles]}
+    offered = sum_offered_resources(state.offers.values()).allocations()
+    return {"roles": [_make_role_entry(state, role, reserved, offered) for role in visible_roles]}
 
 
-def _make_role_entry(state: State, role: RoleView, reserved: Resources) -> Json:
-    """Return one role's entry in `/roles`: its weight, quota, resources and frameworks."""
-    in_offers = sum_offered_resources(offer for offer in state.offers.values() if offer.role == role.name)
+def _make_role_entry(
+    state: State, role: RoleView, reserved_by_role: Mapping[str, Resources], offered_by_role: Mapping[str, Resources]
+) -> Json:
+    """Return one role's entry in `/roles`: its weight, quota and frameworks, and its and its subroles' resources."""
+    reserved = sum_with_subroles(reserved_by_role, role.name)
+    in_offers = sum_with_subroles(offered_by_role, role.name)
     used = role.held - in_offers
     quota = state.quotas.get(role.name)
 
