@@ -23,6 +23,10 @@ The test `MANAGED_FILES_TEST` compares these files with what the inventory decla
 """
 MANAGED_FILES_TEST = "test_managed_files"
 
+CONTAINERS = Omission(
+    "Running a container", "verify downloads no image; try `mesosctl example nginx | mesosctl app run -`"
+)
+
 UNREACHED_REASON = "its hosts could not be reached"
 DESELECTED_REASON = "--limit, --role or -k leaves out its checks"
 
@@ -109,7 +113,7 @@ GUIDE_CHAPTERS = (
 def list_omissions(
     cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome], *, compared: Collection[str] = ()
 ) -> list[Omission]:
-    """Return the chapters that had no passing or failing check, and the hosts whose files were not compared.
+    """Return what was not checked: chapters without a result, containers, and hosts whose files were not compared.
 
     `selected` has the names of the shipped tests that were meant to run, and `outcomes` has their results. `compared`
     has the names of all hosts that were selected for the comparison of managed files. It includes hosts where the
@@ -119,6 +123,10 @@ def list_omissions(
     for chapter in GUIDE_CHAPTERS:
         if reason := _explain_omission(chapter, cluster, selected, outcomes):
             omissions.append(Omission(chapter.title, reason))
+
+    # The checks of the Docker engine pass without starting a container, which the guide's last chapter does.
+    if _has_docker_containerizer(cluster):
+        omissions.append(CONTAINERS)
 
     # The comparison of files is reported by host. List the hosts where it was skipped, and the hosts that could not be
     # reached.
