@@ -13,9 +13,11 @@ from mesosctl.engine.step import Step
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Status
+from mesosctl.model.ssh import Keys
 from mesosctl.operations import hooks, workflow
 from mesosctl.resources.program import APPLY, PLAN, STATE_DIR, compile_program
 from mesosctl.resources.types import Command, Directory, File, Service
+from mesosctl.settings.references import Secret
 from mesosctl.tasks import Stage
 from mesosctl.transport import TransportError
 
@@ -63,13 +65,13 @@ class Hosts:
         for path in paths:
             (self.folder / path).unlink()
 
-    def take(self, steps=STEPS, mode=APPLY):
+    def take(self, steps=STEPS, mode=APPLY, **prepared):
         self.programs = {name: [] for name in NAMES}
         members = tuple(Host(name=name, address=name, roles=frozenset({Role.MASTER})) for name in NAMES)
         cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members)
         with ApplyingRun(cluster, Mock(connect=self._connect), action="test") as run:
             run.facts = dict.fromkeys(NAMES, make_typical_facts("debian"))
-            workflow.run_stages(run, steps, mode, cluster=cluster)
+            workflow.run_stages(run, steps, mode, cluster=replace(cluster, **prepared))
         return run.report
 
     def _connect(self, host):
@@ -200,6 +202,23 @@ def test_a_finding_does_not_hold_for_the_cluster_that_a_hook_returns(hosts, monk
     monkeypatch.setattr(hooks, "HOOKS", (Renaming,))
     last = replace(STEPS[-1], resources=lambda cluster, host, facts: [flag(cluster.name)])
     assert having(hosts.take([STEPS[0], last]), Status.CHANGED) == ["h1 new", "h2 new", "h3 new"]
+
+
+def test_no_stage_follows_a_hook_that_has_failed(hosts, monkeypatch):
+    class Failing(hooks.Hook):
+        def before(self, stage, cluster):
+            return None if stage.name == "settings" else cluster
+
+    monkeypatch.setattr(hooks, "HOOKS", (Failing,))
+    hosts.remove("h1/a", "h1/b", "h1/c")
+    assert having(hosts.take(), Status.CHANGED) == ["h1 a"]
+
+
+def test_a_secret_that_was_made_for_the_run_is_masked(hosts):
+    leaking = flag("d", apply="echo made-just-now is bad; false")
+    report = hosts.take([step("only", leaking)], keys=Keys(node_private=Secret("file:key", "made-just-now")))
+    assert "******** is bad" in repr(report.failures)
+    assert "made-just-now" not in repr(report.failures)
 
 
 def test_a_program_carries_a_function_of_several_commands_once(hosts):
