@@ -228,18 +228,9 @@ class StepsOperation(Operation[Plan, Outcome]):
     steps: Sequence[Step]
     question: str = ""
     revert: bool = False
-    known_impact: Impact | None = None
-    """If set, the method `impact` returns this value instead of the default.
-
-    The default assumes that a stage such as `configure` sets hosts up as the inventory declares. Set this field if the
-    steps use such a stage name for something else.
-    """
 
     def plan(self, context: ClusterReader) -> Plan:
         return plan_steps(context, self.steps, self.question, revert=self.revert)
-
-    def impact(self, plan: Plan, context: ClusterReader) -> Impact:
-        return self.known_impact or super().impact(plan, context)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         report = context.apply_steps(self.steps, revert=self.revert, diff=context.diff, release_locks=True)

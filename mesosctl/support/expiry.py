@@ -70,7 +70,7 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
                     continue
                 expires_at = datetime.fromtimestamp(expiry.until, UTC)
                 if expires_at - now <= warning_period:
-                    expiry_by_host[host] = expires_at
+                    expiry_by_host[host] = min(expires_at, expiry_by_host.get(host, expires_at))
         if not expiry_by_host:
             continue
 

@@ -103,11 +103,14 @@ def _draft_setting(name: str, value: str, draft: Draft) -> None:
 
 
 def _draft_peer_ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Set `peer_port` and `election_port` from the `server.N` lines of zoo.cfg."""
+    """Set `peer_port` and `election_port` to what most `server.N` lines of zoo.cfg have."""
     ports = {
-        host: {"peer_port": str(peer.peer_port), "election_port": str(peer.election_port)}
-        for host, survey in surveys.items()
-        for peer in find_peers(survey).values()
+        f"server.{server_id}={peer.address}:{peer.peer_port}:{peer.election_port}": {
+            "peer_port": str(peer.peer_port),
+            "election_port": str(peer.election_port),
+        }
+        for survey in surveys.values()
+        for server_id, peer in find_peers(survey).items()
     }
     for name, value in draft.choose_common_settings(ports, "zoo.cfg").items():
         draft.set(("zookeeper", name), int(value))

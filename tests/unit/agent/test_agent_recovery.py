@@ -21,7 +21,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import journal as journal_module
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.capacity import find_shortfalls
-from mesosctl.runtime.agent.checkpoint import LATEST, META
+from mesosctl.runtime.agent.checkpoint import LATEST, META, RESOURCES
 from mesosctl.runtime.agent.journal import Journal, replay_journal
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.program import connect_after_recovery
@@ -656,3 +656,9 @@ def test_only_an_agent_without_tasks_may_change_its_port(tmp_path: Path) -> None
     first.run(task("a"))
     with pytest.raises(RecoveryError, match="drain the agent first"):
         take_over(flags, moved)
+
+
+def test_a_damaged_checkpoint_is_counted_before_the_agent_has_an_id(tmp_path: Path) -> None:
+    (tmp_path / META / RESOURCES).parent.mkdir(parents=True)
+    (tmp_path / META / RESOURCES).write_text("{")
+    assert read_checkpoints(str(tmp_path), strict=False, boot_id="b").errors == 1

@@ -77,3 +77,11 @@ def test_an_expired_certificate_is_refused_with_the_way_to_renew_it(tmp_path, ca
     assert code == 1
     assert "certificate has expired" in err
     assert "says how to renew it" in err
+
+
+@pytest.mark.parametrize("days", [(-1, 80), (80, -1)])
+def test_an_expired_certificate_does_not_hide_behind_a_later_one(days) -> None:
+    now = datetime.now(UTC)
+    expiries = [Expiry(HOST, int(now.timestamp()) + day * 86400) for day in days]
+    (warning,) = find_expiring({"h1": expiries}, now)
+    assert warning.has_expired

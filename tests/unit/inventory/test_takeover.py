@@ -25,7 +25,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inventory.initial import parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.resources.program import assemble_program
-from mesosctl.takeover import cluster, inventory, survey
+from mesosctl.takeover import cluster, inventory, survey, zookeeper
 from mesosctl.takeover.draft import Draft
 
 CASES = Path(__file__).parents[1] / "cases" / "by_hand"
@@ -169,3 +169,14 @@ def test_the_hosts_may_be_given_as_a_range(tmp_path, monkeypatch, capsys):
 
     written = yaml.safe_load(capsys.readouterr().out)
     assert written == yaml.safe_load((CASES / "guide" / "inventory.yaml").read_text())
+
+
+def test_most_zookeeper_servers_decide_the_ports() -> None:
+    files = {"zoo.cfg": "server.1=z1:2889:3888\nserver.2=z2:2889:3888\nserver.3=z3:2890:3888\n"}
+    found = survey.FoundZooCfg(path="zoo.cfg", myid=1, owner="")
+    draft = Draft()
+    zookeeper.draft_settings({"z1": survey.Survey(hostname="z1", files=files, zookeeper=found)}, draft)
+
+    assert draft.values["zookeeper"]["peer_port"] == 2889
+    (remark,) = draft.remark_lines
+    assert remark.startswith("server.3=z3:2890:3888: zoo.cfg has peer_port 2890, the others have peer_port 2889")

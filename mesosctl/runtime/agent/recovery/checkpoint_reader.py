@@ -166,10 +166,8 @@ def read_checkpoints(
         write_durably(boot_id_file, boot_id.encode())
 
     resources = reader.read_optional(meta / RESOURCES, tuple[Resource, ...]) or ()
-    if not agent_folder.exists():
-        return RecoveredState(info=None, frameworks=[], resources=resources, rebooted=rebooted, start_count=start_count)
     agent_folder = agent_folder.resolve()
-    info = reader.read_optional(agent_folder / AGENT_INFO, AgentInfo)
+    info = reader.read_optional(agent_folder / AGENT_INFO, AgentInfo) if agent_folder.exists() else None
     frameworks = [] if info is None else list(reader.read_frameworks(agent_folder))
     return RecoveredState(
         info=info,
