@@ -159,6 +159,10 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         # Marathon, so `tasks/marathon/flags.py` removes the flag again on such a host.
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
     ),
+    3: (
+        Default("tasks.pull_latest", True, (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.volume_grace_period", "60secs", (_require_capability(Capability.TASK_LIMITS),)),
+    ),
 }
 """What each edition adds to the previous edition. When you add an edition, also raise `LATEST_EDITION`."""
 FIRST, LATEST = FIRST_EDITION, LATEST_EDITION

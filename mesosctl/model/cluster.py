@@ -65,7 +65,7 @@ MOVING = "moving"
 """The value of `secure` while a running cluster is being switched to passwords and TLS."""
 
 
-FIRST_EDITION, LATEST_EDITION = 1, 2
+FIRST_EDITION, LATEST_EDITION = 1, 3
 """The lowest and highest value of the key `defaults`.
 
 That key selects an *edition*, which is a numbered set of default settings.

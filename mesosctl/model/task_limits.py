@@ -49,3 +49,15 @@ class TaskLimits:
         "Fail a task before it starts if another program already listens on one of its ports.",
         example="true",
     )
+    pull_latest: bool | None = setting(
+        None,
+        BOOLEAN,
+        "Pull an image with the tag `latest`, or without a tag, again when a user deploys or restarts its app.",
+        example="true",
+    )
+    volume_grace_period: str | None = setting(
+        None,
+        DURATION,
+        "How long an app with a persistent volume may take to stop, unless it sets `taskKillGracePeriodSeconds`.",
+        example="60secs",
+    )

@@ -1,4 +1,4 @@
-"""A cluster of 0.5.0 gets edition 2, and its databases then outlast a restart of Docker and a reboot.
+"""A cluster of 0.5.0 gets edition 3, and its databases then outlast a restart of Docker and a reboot.
 
 The tests follow each other on one host. `pytest -s` shows the figures.
 """
@@ -111,13 +111,13 @@ def has_live_restore(cluster):
 
 def test_an_existing_cluster_changes_its_edition_after_the_upgrade_and_restarts_no_task(cluster, previous, databases):
     without_line = cluster.inventory.read_text()
-    with_line = f"{without_line}defaults: 2\n"
+    with_line = f"{without_line}defaults: 3\n"
     # The edition alone would leave the operator's daemon.json as it is.
     stated = "docker: {live_restore: true}\n"
     running, tasks, engine = processes(cluster), task_ids(previous), cluster.sh("h1", "pidof dockerd")
 
     cluster.inventory.write_text(with_line)
-    assert "edition 2" in cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED).stderr
+    assert "edition 3" in cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED).stderr
     cluster.inventory.write_text(without_line)
     cluster.mesosctl("upgrade", "--yes")
     assert cluster.inventory.read_text() == without_line
@@ -133,7 +133,7 @@ def test_an_existing_cluster_changes_its_edition_after_the_upgrade_and_restarts_
 
     assert has_live_restore(cluster)
     assert (processes(cluster), task_ids(cluster), cluster.sh("h1", "pidof dockerd")) == (running, tasks, engine)
-    assert_nothing_is_lost(databases, "edition 2")
+    assert_nothing_is_lost(databases, "edition 3")
 
     cluster.inventory.write_text(without_line)
     cluster.mesosctl("plan")
@@ -141,7 +141,7 @@ def test_an_existing_cluster_changes_its_edition_after_the_upgrade_and_restarts_
 
 def test_the_previous_release_reads_the_record(cluster, previous):
     record = cluster.sh("h1", f"cat {RECORD}")
-    assert json.loads(record)["edition"] == 2
+    assert json.loads(record)["edition"] == 3
 
     program = "import sys; from mesosctl.model.record import parse_record; print(parse_record(sys.argv[1]).name)"
     name = subprocess.check_output([sys.executable, "-c", program, record], cwd=previous.code, text=True)

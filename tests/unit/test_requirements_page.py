@@ -9,7 +9,7 @@ from mesosctl.tasks.components import list_components
 PAGE = Path(__file__).parents[2] / "docs/requirements.md"
 INVENTORY = b"""
 name: sizes
-defaults: 2
+defaults: 3
 hosts:
   agent: {address: 192.0.2.1, roles: [agent]}
   server: {address: 192.0.2.2, roles: [zookeeper, master, marathon]}

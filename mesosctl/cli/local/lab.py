@@ -44,7 +44,7 @@ class _LabGroup(click.Group):
 
 NO_PASSWORDS_NOTE = (
     "note: this inventory has no passwords, so every account of this machine will be able to run commands as root on "
-    "the hosts. For passwords and TLS, add `defaults: 2` before the first bootstrap."
+    "the hosts. For passwords and TLS, add `defaults: 3` before the first bootstrap."
 )
 
 

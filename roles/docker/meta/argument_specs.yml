@@ -33,7 +33,7 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 2 for a new cluster.
+            description: Edition of the defaults. Set it to 3 for a new cluster.
           unmanaged_files:
             type: list
             description: 'Shared files that mesosctl leaves to another program, such as Puppet. It neither

@@ -38,7 +38,7 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 2 for a new cluster.
+            description: Edition of the defaults. Set it to 3 for a new cluster.
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
@@ -156,6 +156,14 @@ argument_specs:
                 type: bool
                 description: 'Fail a task before it starts if another program already listens on one of
                   its ports. Default from edition 1 on: C(true).'
+              pull_latest:
+                type: bool
+                description: 'Pull an image with the tag C(latest), or without a tag, again when a user
+                  deploys or restarts its app. Default from edition 3 on: C(true).'
+              volume_grace_period:
+                type: str
+                description: 'How long an app with a persistent volume may take to stop, unless it sets
+                  C(taskKillGracePeriodSeconds). Default from edition 3 on: C("60secs"). Example: C(60secs).'
           names:
             type: dict
             description: DNS names such as web-shop.marathon.mesos, and VIPs, for the tasks on every agent.

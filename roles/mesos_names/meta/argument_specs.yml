@@ -33,7 +33,7 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 2 for a new cluster.
+            description: Edition of the defaults. Set it to 3 for a new cluster.
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns

@@ -31,7 +31,7 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 2 for a new cluster.
+            description: Edition of the defaults. Set it to 3 for a new cluster.
           hardening:
             type: dict
             description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl

@@ -269,7 +269,7 @@ def test_a_default_that_one_host_cannot_have_is_left_out_only_there(playbook, ho
 
 
 @pytest.mark.parametrize("check_mode", [False, True])
-@pytest.mark.parametrize(("other_agent", "edition"), [(make_typical_facts("debian"), 2), (WITH_VOLUME, 1)])
+@pytest.mark.parametrize(("other_agent", "edition"), [(make_typical_facts("debian"), 3), (WITH_VOLUME, 1)])
 def test_all_hosts_decide_on_the_edition_even_with_a_limit(other_agent, edition, check_mode, playbook, hosts):
     INVENTORY.write_text(LISTS)
     hosts["192.0.2.3"].facts = other_agent
@@ -277,7 +277,7 @@ def test_all_hosts_decide_on_the_edition_even_with_a_limit(other_agent, edition,
     admission = playbook(limit=["192.0.2.1"], check=check_mode).gate.get_admission()
 
     assert admission.cluster.defaults == edition
-    assert ("defaults: 2" in INVENTORY.read_text()) is (edition == 2 and not check_mode)
+    assert ("defaults: 3" in INVENTORY.read_text()) is (edition == 3 and not check_mode)
 
 
 def test_the_memory_of_a_run_is_unreadable_on_disk(tmp_path: Path):

@@ -47,7 +47,7 @@ HOST_OF = {
 """Each host is named after its only role. The other Ansible roles are applied to the agent."""
 DOCUMENT = {
     "name": "c",
-    "defaults": 2,
+    "defaults": 3,
     "hosts": {role: {"address": f"192.0.2.{n}", "roles": [role]} for n, role in enumerate(HOST_OF.values(), 1)},
 }
 

@@ -95,7 +95,7 @@ def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: P
     ("change", "flag", "severities", "warnings"),
     [
         (("", ""), "7days", ["ok"], 0),
-        (("defaults: 2", ""), None, ["warning"], 0),
+        (("defaults: 3", ""), None, ["warning"], 0),
         (("name: c", "name: c\nvolume_retention: 0secs"), "0secs", ["ok"], 0),
         (("name: c", "name: c\ndistribution: preinstalled"), None, [], 0),
         (("name: c", "name: c\ndistribution: preinstalled\nvolume_retention: 7days"), None, [], 1),

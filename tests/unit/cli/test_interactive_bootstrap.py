@@ -119,7 +119,7 @@ def test_the_advice_on_defaults_comes_first_and_replaces_the_warnings_that_it_re
     said = " ".join(mesosctl("bootstrap").err.split())
     assert re.findall(r"\[([a-z-]+)\] →", said) == ["defaults", "hardening-keys"]
     assert re.search(r"causes \d+ more warnings \(hardening-keys, volume-trash\)", said)
-    assert "add `defaults: 2`" in said
+    assert "add `defaults: 3`" in said
     assert "private images" in said
 
 
@@ -174,7 +174,7 @@ def test_the_first_bootstrap_of_an_open_cluster_says_who_will_be_root(line, code
     said = mesosctl(line, code).err
     assert said.count(AS_ROOT) == 1
     assert re.search(r"anyone who can connect to port 5050 .*, 5051 .* or 8080 ", said)
-    assert "add `defaults: 2` and `secure: true`" in said
+    assert "add `defaults: 3` and `secure: true`" in said
 
 
 def test_the_advice_of_that_warning_closes_the_cluster(mesosctl, hosts):

@@ -41,7 +41,7 @@ KINDS = ("files", "account", "packages", "service")
 
 EVERYTHING = """
 name: everything
-defaults: 2
+defaults: 3
 secure: true
 hosts:
   h1: {address: 192.0.2.1, roles: [zookeeper, master, marathon, agent, ingress, monitoring]}

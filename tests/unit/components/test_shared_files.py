@@ -41,7 +41,7 @@ HOSTS = [
 ]
 EVERYTHING = """
 name: everything
-defaults: 2
+defaults: 3
 secure: false
 hosts:
   h1: {address: 192.0.2.1, roles: [zookeeper, master, marathon, agent, ingress, monitoring]}

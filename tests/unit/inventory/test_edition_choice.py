@@ -33,7 +33,7 @@ def has(team, host, **facts):
 def edition_of(team):
     """That of the record, provided that the master's flags agree."""
     recorded = team.hosts.record("s1").edition
-    assert ("quick_agent_detection" in team.hosts.files("s1")[f"{CONF}/mesos-master-env.sh"]) is (recorded == 2)
+    assert ("quick_agent_detection" in team.hosts.files("s1")[f"{CONF}/mesos-master-env.sh"]) is (recorded >= 2)
     return recorded
 
 
@@ -46,26 +46,26 @@ def test_a_new_cluster_gets_the_latest_edition_and_a_dry_run_writes_nothing(team
     assert "live-restore in /etc/docker/daemon.json" in team.anna.run("plan", 2).text
     assert team.anna.inventory.read_text() == OPEN
 
-    assert "the cluster has edition 2 of the defaults" in team.anna.run("bootstrap -y").text
-    assert team.anna.inventory.read_text().splitlines()[1].startswith("defaults: 2  #")
-    assert edition_of(team) == 2
+    assert "the cluster has edition 3 of the defaults" in team.anna.run("bootstrap -y").text
+    assert team.anna.inventory.read_text().splitlines()[1].startswith("defaults: 3  #")
+    assert edition_of(team) == 3
     team.anna.run("plan")
 
 
-@pytest.mark.parametrize("number", [1, 2])
+@pytest.mark.parametrize("number", [1, 2, 3])
 def test_a_checkout_without_the_line_keeps_the_clusters_edition(team, number):
     set_up_with(team, number)
     before = team.hosts.snapshot()
 
     team.ben.run("bootstrap -y")
     assert team.hosts.snapshot() == before
-    assert ("quick_detection: true" in team.ben.run("validate --effective").text) is (number == 2)
+    assert ("quick_detection: true" in team.ben.run("validate --effective").text) is (number >= 2)
 
 
 def test_a_machine_that_remembers_another_edition_follows_the_servers(team):
     set_up_with(team, 1)
     team.ben.run("plan")
-    set_up_with(team, 2)
+    set_up_with(team, 3)
     team.ben.run("plan")
 
     team.anna.check_out(f"{OPEN}defaults: 1\n")
@@ -78,19 +78,19 @@ def test_a_machine_that_remembers_another_edition_follows_the_servers(team):
 def test_an_interrupted_bootstrap_ends_in_the_latest_edition_although_the_line_is_lost(team, programs):
     team.hosts.interrupt_at = programs
     team.anna.run("bootstrap -y", 130)
-    assert ("defaults: 2" in team.anna.inventory.read_text()) is bool(programs)
+    assert ("defaults: 3" in team.anna.inventory.read_text()) is bool(programs)
     team.anna.check_out(OPEN)
 
     team.anna.run("bootstrap -y")
-    assert edition_of(team) == 2
+    assert edition_of(team) == 3
 
 
 def test_an_inventory_that_cannot_be_written_keeps_its_edition(team, monkeypatch):
     monkeypatch.setattr("mesosctl.inventory.edit.write", Mock(side_effect=MesosctlError("cannot be written")))
-    assert "Add `defaults: 2` to" in team.anna.run("bootstrap -y").text
+    assert "Add `defaults: 3` to" in team.anna.run("bootstrap -y").text
 
     team.anna.run("plan")
-    assert edition_of(team) == 2
+    assert edition_of(team) == 3
 
 
 def test_an_agent_with_data_counts_although_it_is_outside_the_limit(team):
@@ -115,7 +115,7 @@ def test_a_host_that_is_taken_over_or_was_reset_without_its_data_is_not_blank(te
     assert not edition.is_unused_host(replace(team.hosts["s1"].facts, **found))
 
 
-@pytest.mark.parametrize("number", [1, 2])
+@pytest.mark.parametrize("number", [2, 3])
 def test_a_cluster_that_is_rebuilt_from_an_import_keeps_its_edition(team, number):
     set_up_with(team, number)
     team.anna.check_out(OPEN)
@@ -133,35 +133,36 @@ def test_reinstalled_hosts_are_a_new_cluster(team):
     team.anna.check_out(OPEN)
 
     team.anna.run("bootstrap -y")
-    assert edition_of(team) == 2
+    assert edition_of(team) == 3
 
 
 def test_an_older_edition_or_none_is_refused(team):
-    set_up_with(team, 2)
+    set_up_with(team, 3)
     before = team.hosts.snapshot()
     by_host = (
         "name: shop\nhosts:\n  s1: {address: 192.0.2.11, roles: [zookeeper, master, marathon]}\n"
         "  a1: {address: 192.0.2.21, roles: [agent]}\n"
     )
 
-    for text in (f"{OPEN}defaults: 1\n", by_host):
+    for text in (f"{OPEN}defaults: 2\n", by_host):
         team.ben.check_out(text)
-        assert "the cluster has edition 2 of the defaults" in team.ben.run("bootstrap -y", 4).text
+        assert "the cluster has edition 3 of the defaults" in team.ben.run("bootstrap -y", 4).text
     assert team.hosts.snapshot() == before
 
 
-def test_the_edition_does_not_change_while_a_rollback_is_possible(team):
-    set_up_with(team, 1)
+@pytest.mark.parametrize("number", [1, 2])
+def test_the_edition_does_not_change_while_a_rollback_is_possible(team, number):
+    set_up_with(team, number)
     has(team, "a1", can_roll_back=True)
     team.anna.run("plan")
 
-    team.anna.check_out(f"{OPEN}defaults: 2\n")
+    team.anna.check_out(f"{OPEN}defaults: 3\n")
     assert "mesosctl upgrade --finalize" in team.anna.run("bootstrap -y", 4).text
-    assert edition_of(team) == 1
+    assert edition_of(team) == number
 
     has(team, "a1", can_roll_back=False)
     team.anna.run("bootstrap -y")
-    assert edition_of(team) == 2
+    assert edition_of(team) == 3
 
     has(team, "a1", can_roll_back=True)  # a later upgrade
     team.anna.run("plan")
@@ -173,13 +174,13 @@ def test_the_edition_does_not_change_together_with_the_version(team, monkeypatch
     monkeypatch.setattr("mesosctl.operations.upgrade.implicit.may_be_due", Mock(return_value=True))
     monkeypatch.setattr("mesosctl.operations.upgrade.implicit.plan_upgrade", Mock())
 
-    team.anna.check_out(f"{OPEN}defaults: 2\n")
-    assert "its rollback could not undo edition 2" in team.anna.run(f"bootstrap -y {limit}", 4).text
+    team.anna.check_out(f"{OPEN}defaults: 3\n")
+    assert "its rollback could not undo edition 3" in team.anna.run(f"bootstrap -y {limit}", 4).text
     assert edition_of(team) == 1
 
 
 def test_the_hosts_marks_keep_the_edition_if_an_earlier_release_rewrites_the_record(team, monkeypatch):
-    set_up_with(team, 2)
+    set_up_with(team, 3)
     stored = json.loads(format_record(team.hosts.record("s1")))
     del stored["edition"]
     monkeypatch.setattr(
@@ -187,4 +188,4 @@ def test_the_hosts_marks_keep_the_edition_if_an_earlier_release_rewrites_the_rec
     )
 
     team.ben.run("bootstrap -y")
-    assert edition_of(team) == 2
+    assert edition_of(team) == 3

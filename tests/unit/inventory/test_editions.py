@@ -86,3 +86,11 @@ def test_the_second_edition_keeps_what_it_adds():
         ("docker.live_restore", True, [BUNDLED]),
         ("marathon.flags.enable_features", "task_killing,maintenance_mode", []),
     ]
+
+
+def test_the_third_edition_keeps_what_it_adds():
+    added = [(default.key, default.value, [need.reason for need in default.needs]) for default in EDITIONS[3]]
+    assert added == [
+        ("tasks.pull_latest", True, [BUNDLED]),
+        ("tasks.volume_grace_period", "60secs", [BUNDLED]),
+    ]

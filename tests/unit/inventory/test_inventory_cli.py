@@ -62,7 +62,7 @@ def test_init_then_validate() -> None:
 def test_a_new_cluster_is_secure_unless_it_is_to_be_open(options: tuple[str, ...]) -> None:
     text = mesosctl("init", "h1", "-o", "-", *options).stdout
     document = yaml.safe_load(text)
-    assert (document["defaults"], document["secure"]) == (2, not options)
+    assert (document["defaults"], document["secure"]) == (3, not options)
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,7 @@ def test_the_first_bootstrap_writes_the_name_so_that_the_file_can_move(mesosctl)
     before = load_inventory(FILE)
     assert f"the cluster is named {before.name}" in mesosctl("bootstrap -y").err
     assert re.fullmatch(
-        rf"# our cluster\nname: {before.name}  # .*\ndefaults: 2  # .*\nmasters: .*\nslaves: .*\n", FILE.read_text()
+        rf"# our cluster\nname: {before.name}  # .*\ndefaults: 3  # .*\nmasters: .*\nslaves: .*\n", FILE.read_text()
     )
     bootstrapped = load_inventory(FILE)
     moved = load_inventory(FILE.rename("moved.yaml"))

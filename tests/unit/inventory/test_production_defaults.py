@@ -72,7 +72,7 @@ def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() 
     assert not MARATHON.keys() & build_marathon_flags(cluster, cluster.hosts[0]).keys()
     result = suggestion(PLAIN + "tasks: {log_size: 0B}\n")
     assert result.severity == "warning"
-    assert result.fix.startswith("run mesosctl secure, then add `defaults: 2`")
+    assert result.fix.startswith("run mesosctl secure, then add `defaults: 3`")
     assert "tasks.enforce_mem" in result.text
     assert "tasks.log_size" not in result.text
     assert "ingress" not in result.text, "it has none"
@@ -149,14 +149,21 @@ def test_the_editions_features_are_only_for_the_bundled_marathon(present: str, o
     assert ("--enable_features" in start_script.content) is has_features
 
 
-def test_check_suggests_the_second_edition_unless_it_would_add_nothing() -> None:
+def test_check_suggests_the_latest_edition_unless_it_would_add_nothing() -> None:
     first = f"{PLAIN}defaults: 1\ndistribution: preinstalled\n"
     result = suggestion(first)
     assert result.severity == "warning"
-    assert "edition 2 also sets marathon.flags.enable_features;" in result.text
-    assert result.fix.startswith("set `defaults: 2`")
+    assert "edition 3 also sets marathon.flags.enable_features;" in result.text
+    assert result.fix.startswith("set `defaults: 3`")
 
     assert suggestion(f"{first}marathon: {{flags: {{enable_features: task_killing}}}}\n").severity == "ok"
+
+
+def test_check_lists_what_the_third_edition_adds_to_the_second() -> None:
+    result = suggestion(f"{PLAIN}defaults: 2\n")
+
+    assert result.severity == "warning"
+    assert result.text.partition("edition 3 also sets ")[2].split(", ") == sorted(each.key for each in EDITIONS[3])
 
 
 def test_explicit_keys_override_the_edition_one_by_one() -> None:
