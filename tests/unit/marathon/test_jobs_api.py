@@ -84,6 +84,18 @@ async def test_run_goes_from_the_queue_to_the_history_and_the_metrics(api: Api) 
 
 
 @api_test
+async def test_start_refuses_variables_and_a_dry_run_but_ignores_other_bodies(api: Api) -> None:
+    await api("POST", "/v1/jobs", job())
+    for query, body, path in (("", {"env": {"DRY_RUN": "1"}}, "/env"), ("?dryRun=true", None, "/dryRun")):
+        answer = await api("POST", f"{JOB}/runs{query}", body)
+        assert (answer.status, answer.json["details"][0]["path"]) == (422, path)
+    assert (await api("GET", f"{JOB}/runs")).json == []
+
+    for body in (None, b"", b"not JSON", b"\xff", {}, [], {"env": {}}, job()):
+        assert (await api("POST", f"{JOB}/runs?dryRun=false", body)).status == 201, body
+
+
+@api_test
 async def test_schedule_that_cannot_work_is_refused(api: Api) -> None:
     await api("POST", "/v1/jobs", job())
     crons = (

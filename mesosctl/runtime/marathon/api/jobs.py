@@ -144,6 +144,7 @@ class Jobs:
 
     async def start(self, request: web.Request) -> web.Response:
         """Start a run of the job now. With `?idSuffix=`, the client chooses the end of the run's id."""
+        await _refuse_run_options(request)
         id, suffix = self._get_job(request).id, request.query.get("idSuffix", "")
         if suffix and not re.fullmatch("[A-Za-z0-9]{5}", suffix):
             raise ValidationError(Violation("/idSuffix", "must be five letters or digits"))
@@ -208,6 +209,23 @@ def require_job(runner: JobRunner, id: str) -> JobSpec:
     if job is None:
         raise ApiError(404, f"Job '{id}' does not exist")
     return job
+
+
+async def _refuse_run_options(request: web.Request) -> None:
+    """Raise ValidationError if a request to start a run asks for a dry run or for other variables.
+
+    Ignoring either would start a real run that the client did not want. Any other body is ignored, even if it is not
+    JSON, because Metronome's clients send all kinds of them.
+    """
+    if read_query_flag(request, "dryRun"):
+        raise ValidationError(Violation("/dryRun", "is not supported for runs, so no run was started"))
+
+    try:
+        body = await read_json_body(request)
+    except ApiError:
+        return
+    if isinstance(body, dict) and body.get("env"):
+        raise ValidationError(Violation("/env", "cannot be set for one run; change run.env in the job's definition"))
 
 
 def _require_run(request: web.Request, runs: Iterable[Run]) -> Run:
