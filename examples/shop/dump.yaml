@@ -7,6 +7,7 @@ run:
     pg_dump --file "$file.part" && mv "$file.part" "$file" && ls "$file"
   cpus: 0.1
   mem: 128
+  timeoutSeconds: 3600  # a stuck dump must not block the next night's
   docker: {image: "postgres:15"}
   secrets:
     password: {source: shop/db-password}

@@ -18,7 +18,7 @@ SCHEDULE_FIELDS = ("schedule", "schedules", "cron")
 """The top-level fields that show that a definition is meant as a scheduled job."""
 _TASK_FIELDS = (
     *("cmd", "args", "cpus", "mem", "disk", "gpus", "user", "env", "secrets", "networks"),
-    *("taskKillGracePeriodSeconds", "docker", "volumes", "artifacts", "placement"),
+    *("taskKillGracePeriodSeconds", "timeoutSeconds", "docker", "volumes", "artifacts", "placement"),
 )
 """The fields that move under `run` as they are."""
 _OTHER_CONVERTED_FIELDS = ("id", "description", "labels", "run", "command", "image", "container", "fetch", "timezone")

@@ -169,8 +169,20 @@ _SETTINGS = Topic(
 )
 
 _FAILURES = Topic(
-    "Retry a job that fails",
+    "Limit a job's time, and retry it",
     fields=(
+        Field(
+            "run.timeoutSeconds",
+            "A run that has not finished after this time is stopped, and fails. Waiting for an agent and all retries "
+            "count towards it. It also ends a run whose agent is unreachable, although the command may still be "
+            "running there. A changed value applies to active runs too.",
+            unit=SECONDS,
+            if_omitted="no limit",
+            example="""
+                run:
+                  timeoutSeconds: 3600
+            """,
+        ),
         Field(
             "run.restart",
             "Whether a run tries again after its command has failed.",
@@ -187,8 +199,8 @@ _FAILURES = Topic(
         ),
         Field(
             "run.restart.activeDeadlineSeconds",
-            "No further attempt starts once the run is this old. It does not stop a running command; use `timeout` in "
-            "the command for that.",
+            "No further attempt starts once the run is this old. Unlike `timeoutSeconds`, it does not stop a running "
+            "command.",
             unit=SECONDS,
             if_omitted="no limit",
         ),

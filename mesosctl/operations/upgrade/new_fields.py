@@ -39,6 +39,7 @@ _FEATURES = {
     "volume": _Feature("fields", "mounts an empty directory where a hostPath names a persistent volume"),
     "secrets": _Feature("fields", "has no secrets: new tasks will start without them, and changes will be refused"),
     "job": _Feature("jobs", "cannot run jobs and will kill their active runs; their definitions will be kept"),
+    "job timeout": _Feature("job_timeouts", "ignores timeoutSeconds, and removes it when the job changes"),
     "long id": _Feature("limits", "cuts a long id to get its DNS name, so the name with a hash will stop resolving"),
     "route": _Feature("ingress_policy", "ignores the labels HAPROXY_n_TIMEOUT and HAPROXY_n_BACKEND_PROTOCOL"),
     "numeric user": _Feature("limits", "cannot start a container whose `user` is a number"),
@@ -71,7 +72,10 @@ def find_affected_apps(listing: Listing, missing_features: Collection[str], *, k
     rollback. In that case an id that is too long for a DNS label counts too, because the previous release shortens such
     an id differently.
     """
-    ids_by_feature: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
+    ids_by_feature: dict[str, list[str]] = {
+        "job": [job["id"] for job in listing.jobs],
+        "job timeout": [job["id"] for job in listing.jobs if job["run"].get("timeoutSeconds")],
+    }
     for spec in (*listing.apps, *(pod["spec"] for pod in listing.pods)):
         for name in _detect_features(spec):
             ids_by_feature.setdefault(name, []).append(spec["id"])

@@ -83,6 +83,8 @@ class JobTask(msgspec.Struct, frozen=True):
     maxLaunchDelay: int = 3600
     """Seconds that a run waits for an offer before it fails."""
     taskKillGracePeriodSeconds: int | None = None
+    timeoutSeconds: int | None = None
+    """A run is stopped this many seconds after it was created, whatever state it is in. None means no limit."""
 
 
 class JobSchedule(msgspec.Struct, frozen=True):
@@ -108,6 +110,11 @@ class JobSpec(msgspec.Struct, frozen=True):
     def schedule(self) -> JobSchedule | None:
         """The job's schedule, or None if it has no schedule or the schedule is disabled."""
         return next((schedule for schedule in self.schedules if schedule.enabled), None)
+
+    @property
+    def forbids_overlap(self) -> bool:
+        """Whether the job's schedule starts no run while another run is active."""
+        return self.schedule is not None and self.schedule.concurrencyPolicy == "FORBID"
 
 
 def job_path(id: str) -> str:

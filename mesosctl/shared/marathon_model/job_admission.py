@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model.validation import NAME, NO_COMMAND, range_vi
 from mesosctl.shared.marathon_model.validation_limits import find_excess
 
 _MAX_ID_LENGTH = 198
-_MINIMA = {"cpus": 0.01, "mem": 32, "maxLaunchDelay": 1}
+_MINIMA = {"cpus": 0.01, "mem": 32, "maxLaunchDelay": 1, "timeoutSeconds": 1}
 _JOB_PATHS = {
     "/container/volumes": "/run/volumes",
     "/container/docker": "/run/{image}",

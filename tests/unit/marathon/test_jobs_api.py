@@ -96,6 +96,19 @@ async def test_start_refuses_variables_and_a_dry_run_but_ignores_other_bodies(ap
 
 
 @api_test
+async def test_schedule_that_one_stuck_run_would_block_gets_a_warning(api: Api) -> None:
+    forbid = NIGHTLY | {"concurrencyPolicy": "FORBID"}
+    for task, schedule, codes in (
+        ({}, forbid, ["no-time-limit"]),
+        ({"timeoutSeconds": 60}, forbid, []),
+        ({}, forbid | {"enabled": False}, []),
+        ({}, NIGHTLY | {"concurrencyPolicy": "ALLOW"}, []),
+    ):
+        verdict = (await api("POST", "/v2/verdict", {"jobs": [job(**task) | {"schedules": [schedule]}]})).json
+        assert [warning["code"] for warning in verdict.get("warnings", ())] == codes
+
+
+@api_test
 async def test_schedule_that_cannot_work_is_refused(api: Api) -> None:
     await api("POST", "/v1/jobs", job())
     crons = (
@@ -121,6 +134,7 @@ async def test_schedule_that_cannot_work_is_refused(api: Api) -> None:
         (job("shop..dump"), "/id"),
         (job("shop/dump"), "/id"),
         (job(mem=16), "/run/mem"),
+        (job(timeoutSeconds=0), "/run/timeoutSeconds"),
         (job(cmd=None), "/run"),
         (job(gpus=1), "/run/gpus"),
         (job(restart={"polcy": "NEVER"}), "/run/restart/polcy"),
@@ -216,3 +230,9 @@ def test_marathon_without_jobs_is_named_as_such(words: str) -> None:
 def test_rollback_names_the_jobs_that_would_stop() -> None:
     (loss,) = find_affected_apps(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
     assert str(loss).startswith("shop.dump: the previous version cannot run jobs")
+
+
+def test_rollback_names_the_jobs_that_would_lose_their_time_limit() -> None:
+    listing = Listing(jobs=[job(), job("shop.sync", timeoutSeconds=60)])
+    (loss,) = find_affected_apps(listing, ["job_timeouts"], keeps_names=False)
+    assert str(loss).startswith("shop.sync: the previous version ignores timeoutSeconds")

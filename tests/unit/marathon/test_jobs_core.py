@@ -140,6 +140,60 @@ def test_unreachable_run_is_not_replaced_and_ends_when_its_agent_returns() -> No
     assert leader.state.success_count == 1
 
 
+def test_time_limit_kills_a_stuck_run_without_a_retry_so_that_the_next_one_starts() -> None:
+    leader = Leader().define(EVERY_MINUTE | {"concurrencyPolicy": "FORBID"}, timeoutSeconds=70, **AGAIN)
+    task = leader.started()
+    leader.clock.advance(69)
+    assert (leader.effects.kills, leader.state.missed_count) == ([], 1)
+    leader.clock.advance(2)
+    assert [kill[0] for kill in leader.effects.kills] == [task]
+    leader.status(task, TaskState.TASK_KILLED)
+    assert [run.message for run in leader.state.finished] == ["not finished within 70 s (timeoutSeconds)"]
+    assert (leader.minutes(1), leader.state.failure_count, leader.state.success_count) == ([2], 1, 1)
+
+
+@pytest.mark.parametrize("seconds_until_lost", [10, 80])
+def test_time_limit_ends_an_unreachable_run_whose_task_is_killed_when_it_returns(seconds_until_lost: int) -> None:
+    leader = Leader().define(EVERY_MINUTE | {"concurrencyPolicy": "FORBID"}, timeoutSeconds=70)
+    task = leader.started()
+    leader.clock.advance(seconds_until_lost)
+    leader.status(task, TaskState.TASK_UNREACHABLE)
+    leader.clock.advance(81 - seconds_until_lost)
+    assert "(timeoutSeconds); a1 is unreachable, so its task may still be running" in leader.state.finished[0].message
+    assert leader.minutes(1) == [2]
+    leader.effects.kills.clear()
+    leader.status(task)
+    assert [kill[0] for kill in leader.effects.kills] == [task]
+
+
+def test_time_limit_covers_waiting_and_retries_and_says_what_went_wrong() -> None:
+    leader = Leader().define(timeoutSeconds=20, **AGAIN)
+    leader.jobs.run(ID)
+    leader.clock.advance(21)
+    leader.status(leader.started(), TaskState.TASK_FAILED, message=EXIT_3)
+    leader.clock.advance(21)
+    reasons = [run.message.partition("(timeoutSeconds): ")[2] for run in leader.state.finished]
+    assert (reasons, leader.launch()) == ([EXIT_3, "no agent has made an offer"], [])
+
+
+def test_time_limit_outlasts_a_change_of_leader() -> None:
+    leader = Leader().define(timeoutSeconds=100)
+    task = leader.started()
+    leader = Leader(leader.store.values, start=NOON + 30 + 90)
+    leader.status(task)
+    leader.clock.advance(5)
+    assert leader.effects.kills == []
+    leader.clock.advance(6)
+    assert [kill[0] for kill in leader.effects.kills] == [task]
+
+
+def test_active_deadline_does_not_stop_a_running_command() -> None:
+    leader = Leader().define(restart={"policy": "ON_FAILURE", "activeDeadlineSeconds": 10})
+    leader.started()
+    leader.clock.advance(100)
+    assert (leader.effects.kills, len(leader.state.active)) == ([], 1)
+
+
 def test_stopped_unreachable_run_ends_and_its_task_is_killed_when_it_returns() -> None:
     leader = Leader().define()
     task = leader.started()

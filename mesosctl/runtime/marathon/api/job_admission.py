@@ -97,6 +97,10 @@ class JobAdmission:
         for schedule in job.schedules:
             for warning in cron.find_warnings(schedule, time.time(), _SCHEDULE_PATH):
                 review.warnings.append(Finding(warning.code, job.id, warning.path, warning.message, warning.fix))
+        if job.forbids_overlap and job.run.timeoutSeconds is None:
+            message = "is not set, so with concurrencyPolicy FORBID one stuck run would block all later runs"
+            fix = "set it to the most seconds that a run may take"
+            review.warnings.append(Finding(Code.NO_TIME_LIMIT, job.id, "/run/timeoutSeconds", message, fix))
 
     def _find_current_job(self, id: str) -> JobSpec | None:
         """Return the job with this id, or None.

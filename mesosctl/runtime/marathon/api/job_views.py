@@ -144,7 +144,9 @@ def _describe_run(runner: JobRunner, job_id: str, run: Run) -> str:
     if run.task is None:
         return f"will be restarted: {run.message}" if run.message else f"waiting: {runner.explain_waiting(job_id)}"
     if is_unreachable(run.task):
-        return f"{run.task.host} is unreachable; the run stays active until it returns or the run is stopped"
+        job = runner.get(job_id)
+        end = "reaches its time limit" if job and job.run.timeoutSeconds else "is stopped"
+        return f"{run.task.host} is unreachable; the run stays active until it returns or the run {end}"
     return "stopping" if run.stopping else ""
 
 

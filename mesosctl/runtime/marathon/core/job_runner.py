@@ -531,6 +531,8 @@ class JobRunner:
         elif run.stopping:
             if now - watch.contacted >= self._options.kill_retry:
                 self._kill(entry, run)
+        elif overrun := self._describe_overrun(entry, run):
+            self.stop(entry.job.id, run, overrun)
         elif task.state is None or watch.awaits_exit_code:
             # The master has not confirmed the launch, or the exit code has not arrived.
             if now - watch.contacted >= _ASK_SECONDS:
@@ -558,8 +560,8 @@ class JobRunner:
     def _end_if_late(self, entry: _JobEntry, run: Run) -> bool:
         """End a run that has waited too long for an offer, and return whether it was ended.
 
-        A scheduled run that was never launched within its starting deadline counts as missed. After `maxLaunchDelay`,
-        any run fails.
+        A scheduled run that was never launched within its starting deadline counts as missed. After `maxLaunchDelay`
+        or `timeoutSeconds`, any run fails.
         """
         age, max_delay = self._get_run_age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
         has_missed_deadline = run.start_within is not None and not run.tasks and age > run.start_within
@@ -571,9 +573,19 @@ class JobRunner:
             self._fail(
                 entry, run, f"not launched within {max_delay} s (maxLaunchDelay): {self.explain_waiting(entry.job.id)}"
             )
+        elif overrun := self._describe_overrun(entry, run):
+            # Between two attempts, `run.message` says how the previous task has failed.
+            self._fail(entry, run, f"{overrun}: {run.message or self.explain_waiting(entry.job.id)}")
         else:
             return False
         return True
+
+    def _describe_overrun(self, entry: _JobEntry, run: Run) -> str | None:
+        """Return the reason for ending a run that has exceeded its job's time limit, or None if it has not."""
+        limit = entry.job.run.timeoutSeconds
+        if limit is None or self._get_run_age(entry.watches[run.id]) < limit:
+            return None
+        return f"not finished within {limit} s (timeoutSeconds)"
 
     def _give_up_if_unreachable(self, entry: _JobEntry, run: Run) -> None:
         """If a run is being stopped and its task is unreachable, fail the run at once.

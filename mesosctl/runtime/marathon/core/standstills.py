@@ -33,7 +33,7 @@ def find_held_apps(diagnoses: Iterable[Diagnosis], instances_of: Callable[[str],
 def find_blocked_jobs(runner: JobRunner) -> Iterator[BlockedJob]:
     """Yield the jobs whose schedule starts no new run, because the previous run is on an unreachable agent."""
     for id, job in sorted(runner.jobs.items()):
-        if not any(schedule.enabled and schedule.concurrencyPolicy == "FORBID" for schedule in job.schedules):
+        if not job.forbids_overlap:
             continue
         for run in runner.state(id).active:
             if run.task and is_unreachable(run.task):

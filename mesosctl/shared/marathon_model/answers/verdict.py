@@ -103,6 +103,8 @@ class Code(StrEnum):
     """
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
     """A job's cron expression or time zone that is valid, but may not mean what its author thinks."""
+    NO_TIME_LIMIT = "no-time-limit"
+    """A job whose runs may not overlap has no time limit, so one stuck run would block all later ones."""
     EXPOSED_SECRET = "exposed-secret"
     """A secret that other accounts of the agent's host can read."""
     ABRUPT_STOP = "abrupt-stop"

@@ -145,6 +145,7 @@ _JOB_EQUIVALENTS: dict[str, Equivalent] = {
     **_map_names("schedule cron", "schedules", "It is a list: [{id: nightly, cron: '0 3 * * *'}]."),
     **_map_names("restartPolicy backoffLimit", "run.restart"),
     **_map_names("fetch uris", "run.artifacts"),
+    **_map_names("timeout timeoutSeconds timeLimit activeDeadlineSeconds", "run.timeoutSeconds"),
     **_map_names("suspend", "enabled", "It belongs to the schedule."),
 }
 _DESCRIPTIVE_FIELDS = frozenset({"name", "id", "version", "kind"})

@@ -14,8 +14,9 @@ run:
   # secrets: {password: {source: demo/password}}
   # docker: {image: "registry.example.com/report:1.0"}
 
-  # If the command fails, try again for up to ten minutes.
-  restart: {policy: ON_FAILURE, activeDeadlineSeconds: 600}
+  # If the command fails, try again. After ten minutes in all, stop the run.
+  restart: {policy: ON_FAILURE}
+  timeoutSeconds: 600
 
 schedules:
   - id: nightly
