@@ -103,16 +103,16 @@ def _remember_output(ctx: click.Context, param: click.Parameter, output: str) ->
     return output
 
 
-_output_option = functools.partial(
-    click.option,
+output_option = click.option(
     "-o",
     "--output",
     type=click.Choice(["text", "json", "yaml"]),
     default="text",
     show_default=True,
+    callback=_remember_output,
     help="Output format.",
 )
-output_option = _output_option()
+quiet_option = click.option("-q", "--quiet", is_flag=True, help="Print only errors and warnings.")
 bundle_option = click.option(
     "--bundle",
     metavar="FILE",
@@ -289,7 +289,7 @@ _RUN_OPTIONS: dict[str, Callable[[Any], Any]] = {
     ),
     "ask_login": ask_login_option,
     "ask_sudo": ask_sudo_option,
-    "output": _output_option(callback=_remember_output),
+    "output": output_option,
     "verbose": click.option("-v", "--verbose", is_flag=True, help="List every step on every host."),
 }
 

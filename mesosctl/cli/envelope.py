@@ -7,7 +7,7 @@ The envelope is printed in two situations:
 
 - A command with the decorator `with_output_document` always prints the envelope together with its own fields. The
   command's usual text goes to standard error.
-- Other commands that work on hosts, such as `status`, print their own document without an envelope. If such a command
+- Other commands, such as `status` and `app show`, print their own document without an envelope. If such a command
   fails before printing its document, `print_error_document` prints the bare envelope instead.
 
 A command must print only one document. So while a requested document has not been printed yet, click's `meta` has the
@@ -112,7 +112,7 @@ def reporting_errors(fields: Callable[[], Fields]) -> Iterator[None]:
 
 
 def print_error_document(error: MesosctlError) -> None:
-    """Print only the envelope, for a command on hosts that has failed before it could print its own document."""
+    """Print only the envelope, for a command that has failed before it could print its own document."""
     _print_once(error.exit_code, dict, error)
 
 

@@ -23,7 +23,7 @@ import tempfile
 import urllib.error
 import urllib.request
 from collections.abc import Mapping
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -103,18 +103,19 @@ def refuse_second_cluster() -> None:
         )
 
 
-def start(*, keep: bool) -> DevCluster:
+def start(*, keep: bool, chosen_ports: Mapping[str, int] | None = None) -> DevCluster:
     """Start a cluster, and return it once it can run apps.
 
     With `keep`, the cluster uses a fixed folder that is not deleted when it stops. It therefore resumes the state of
-    the last cluster that was started with `keep`.
+    the last cluster that was started with `keep`. `chosen_ports` has the ports that the user demands, by program.
 
     If an earlier cluster has crashed, its remains are cleaned up first. Raises RefusedError if a cluster is already
-    running, and MesosctlError if a program does not start.
+    running or a chosen port is not available, and MesosctlError if a program does not start.
     """
     refuse_second_cluster()
     if crashed := read_cluster_record():
         stop(crashed)
+    ports = _choose_ports(chosen_ports or {})
 
     home = _record_path().parent
     home.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -123,7 +124,6 @@ def start(*, keep: bool) -> DevCluster:
 
     docker_socket = find_reachable_socket()
     docker = bool(docker_socket)
-    ports = _choose_ports()
     urls = {program: f"http://localhost:{port}" for program, port in ports.items()}
 
     processes: dict[str, int] = {}
@@ -327,23 +327,28 @@ def _fetch_json(url: str) -> Mapping[str, object]:
         return {}
 
 
-def _choose_ports() -> dict[str, int]:
-    """Return the usual port of each program, or a free port if the usual one is taken."""
-    # The sockets stay bound until the end, so that the kernel does not pick the same free port twice.
-    ports, listeners = {}, []
-    for program, usual in PORTS.items():
-        for port in (usual, 0):  # for 0, the kernel picks a free port
-            listener = socket.socket()
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            listeners.append(listener)
-            with suppress(OSError):
-                listener.bind((ADDRESS, port))
-                ports[program] = listener.getsockname()[1]
-                break
+def _choose_ports(chosen_ports: Mapping[str, int]) -> dict[str, int]:
+    """Return the port of each program: the chosen one, else the usual one, or a free port if the usual one is taken."""
+    # The sockets stay bound until the end, so that no port is given out twice.
+    with ExitStack() as listeners:
 
-    for listener in listeners:
-        listener.close()
-    return ports
+        def reserve(port: int) -> int:
+            return int(listeners.enter_context(socket.create_server((ADDRESS, port))).getsockname()[1])
+
+        ports = {}
+        for program, port in chosen_ports.items():
+            try:
+                ports[program] = reserve(port)
+            except OSError as error:
+                what = f"port {port} is not available: {os.strerror(error.errno or 0)}"
+                raise RefusedError(what, fix=f"choose another --{program}-port, or leave it out") from None
+
+        for program in PORTS.keys() - ports.keys():
+            try:
+                ports[program] = reserve(PORTS[program])
+            except OSError:
+                ports[program] = reserve(0)  # the kernel picks a free port
+        return {program: ports[program] for program in PORTS}
 
 
 def _send_signal(pid: int, signal_number: int) -> None:

@@ -14,6 +14,7 @@ from mesosctl import dev
 from mesosctl.errors import RefusedError
 from tests import processes
 from tests.integration.dev_state import own_state
+from tests.ports import free_port
 from tests.waiting import eventually
 
 __all__ = ["own_state"]  # fixtures
@@ -82,6 +83,22 @@ def test_only_the_owner_and_root_are_served():
     assert status(f"{cluster.urls['agent']}/api/v1/executor", "nobody", "-d", "{}") == "401"
     message = f"{cluster.urls['master']}/master/mesos.scheduler.Call", "-d", "", "-H", "Libprocess-From: a@127.0.0.1:1"
     assert [status(message[0], user, *message[1:]) for user in (None, "nobody")] == ["202", "000"]
+
+
+def test_scripts_choose_ports_and_read_the_addresses():
+    def mesosctl(*arguments):
+        return subprocess.run([sys.executable, "-m", "mesosctl", *map(str, arguments)], capture_output=True, text=True)
+
+    port = free_port()
+    twice = mesosctl("dev", "--detach", "--marathon-port", port, "--master-port", port)
+    assert (twice.returncode, f"port {port} is not available" in twice.stderr) == (4, True)
+    assert json.loads(mesosctl("dev", "status", "-o", "json").stdout)["result"] == "failed"
+
+    assert mesosctl("dev", "--detach", "--marathon-port", port).returncode == 0
+    assert json.loads(mesosctl("dev", "status", "-o", "json").stdout)["marathon"] == f"http://localhost:{port}"
+    missing = json.loads(mesosctl("app", "show", "nope", "-o", "json").stdout)
+    assert (missing["action"], missing["result"]) == ("app show", "failed")
+    assert "mesosctl app logs web" in mesosctl("logs", "web", "--tail", 5).stderr
 
 
 def test_ctrl_c_during_the_start_leaves_nothing(tmp_path, monkeypatch):

@@ -76,6 +76,7 @@ TOUR = """
 0 job destroy: dump --yes
 0 app list:
 0 app show: web
+1 app show: absent
 2 app destroy: web --dry-run
 0 audit: --requests
 0 volume list:
@@ -94,6 +95,8 @@ TOUR = """
 1 unlock: -i closed.yaml
 0 logs: zookeeper
 0 bundle show: bundle.tar --files
+0 bundle verify: bundle.tar
+1 dev status:
 2 drain: h1 --dry-run
 0 undrain: h1
 2 reboot: --dry-run --accept no-room

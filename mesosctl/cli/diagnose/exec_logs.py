@@ -142,12 +142,20 @@ def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
             echo(line)
 
 
+def _check_service(ctx: click.Context, param: click.Parameter, name: str) -> str:
+    """Refuse an unknown service before the inventory is looked for, because the user may have meant `app logs`."""
+    if not ctx.resilient_parsing:
+        log.find_component(name)
+    return name
+
+
 @click.command(short_help="Show the logs of a cluster service from all its hosts.")
-@click.argument("service")
+@click.argument("service", callback=_check_service)
 @inventory_option
 @click.option(
     "-n",
     "--lines",
+    "--tail",
     type=click.IntRange(min=1),
     default=100,
     show_default=True,

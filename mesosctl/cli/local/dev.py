@@ -9,13 +9,24 @@ from __future__ import annotations
 
 import signal
 import time
+from collections.abc import Callable
 
 import click
 
 from mesosctl import dev as cluster
-from mesosctl.cli.common import dry_run_option
-from mesosctl.cli.screen import echo, show_would_change
+from mesosctl.cli.common import Function, dry_run_option, output_option
+from mesosctl.cli.screen import echo, render, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError
+
+
+def _make_port_option(program: str, owner: str) -> Callable[[Function], Function]:
+    return click.option(
+        f"--{program}-port",
+        program,
+        type=click.IntRange(1, 65535),
+        metavar="PORT",
+        help=f"{owner} port. Default: {cluster.PORTS[program]}, or a free port if that one is taken.",
+    )
 
 
 @click.group(invoke_without_command=True, short_help="Run a cluster on this machine, without root or Docker.")
@@ -27,9 +38,12 @@ from mesosctl.errors import ExitCode, MesosctlError
 @click.option(
     "-d", "--detach", is_flag=True, help="Run the cluster in the background. Stop it with `mesosctl dev stop`."
 )
+@_make_port_option("marathon", "Marathon's")
+@_make_port_option("master", "The master's")
+@_make_port_option("agent", "The agent's")
 @dry_run_option
 @click.pass_context
-def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> ExitCode | None:
+def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool, **ports: int | None) -> ExitCode | None:
     """Run a cluster on this machine, without root or Docker.
 
     Use it to try mesosctl and your apps. It starts a Mesos master, one agent (which runs the apps) and Marathon (which
@@ -58,7 +72,7 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
     for signal_number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(signal_number, signal.default_int_handler)
     started_at = time.monotonic()
-    dev_cluster = cluster.start(keep=keep)
+    dev_cluster = cluster.start(keep=keep, chosen_ports={program: port for program, port in ports.items() if port})
 
     try:
         heading = f"The cluster is running after {time.monotonic() - started_at:.1f} s."
@@ -102,7 +116,8 @@ def stop(context: click.Context, dry_run: bool) -> ExitCode:
 
 
 @dev.command(short_help="Show whether the local cluster is running, and its addresses.")
-def status() -> ExitCode:
+@output_option
+def status(output: str) -> ExitCode:
     """Show whether the local cluster is running, and its addresses.
 
     Exits with 1 if it is not running.
@@ -113,7 +128,12 @@ def status() -> ExitCode:
     if exited_program := dev_cluster.find_exited_program():
         fix = f"its log is {dev_cluster.log(exited_program)}; stop the rest with: mesosctl dev stop"
         raise MesosctlError(f"{exited_program} has exited", fix=fix)
-    _show_cluster(dev_cluster, "The cluster is running.", stop="mesosctl dev stop")
+    render(
+        dev_cluster,
+        output,
+        text=lambda running: _show_cluster(running, "The cluster is running.", stop="mesosctl dev stop"),
+        document=lambda running: {"result": "ok", **running.urls, "folder": running.folder, "docker": running.docker},
+    )
     return ExitCode.OK
 
 

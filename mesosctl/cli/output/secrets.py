@@ -34,8 +34,9 @@ class _SecretView(MarathonView[P, Never, R]):
     progress events. It is `Never`, because these commands send no events.
     """
 
-    def __init__(self, connection: ClusterConnection, name: str) -> None:
+    def __init__(self, connection: ClusterConnection, name: str, *, quiet: bool = False) -> None:
         super().__init__()
+        self._quiet = quiet
         self._connection = connection
         self._name = name
 
@@ -58,7 +59,8 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
             echo(f"{self._name} would be {'replaced' if plan.replaced else 'created'}", escape=True)
 
     def show_outcome(self, plan: SetSecretPlan, outcome: StoredSecret) -> None:
-        echo(_SET_MESSAGES[outcome.change].format(self._name), escape=True)
+        if not self._quiet:
+            echo(_SET_MESSAGES[outcome.change].format(self._name), escape=True)
         self._show_restart_commands(outcome.secret)
 
     def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:

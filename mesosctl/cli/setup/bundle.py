@@ -190,7 +190,8 @@ def _print_bundle(offline_bundle: OfflineBundle, *, files: bool) -> None:
 
 @bundle.command()
 @click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
-def verify(file: Path) -> ExitCode:
+@output_option
+def verify(file: Path, output: str) -> ExitCode:
     """Check that a bundle is not damaged.
 
     The command compares each part of FILE with its SHA-256 checksum, and exits with 4 if the file is damaged.
@@ -202,8 +203,12 @@ def verify(file: Path) -> ExitCode:
     """
     offline_bundle = contents.read(file)
     offline_bundle.verify()
-    echo(
-        f"{file} is complete: {plural(len(offline_bundle.manifest.files), 'file')}, {offline_bundle.size / 1e6:.0f} MB"
+    files, size = len(offline_bundle.manifest.files), offline_bundle.size
+    render(
+        file,
+        output,
+        text=lambda file: echo(f"{file} is complete: {plural(files, 'file')}, {size / 1e6:.0f} MB"),
+        document=lambda file: {"result": "ok", "file": str(file), "size": size, "file_count": files},
     )
     return ExitCode.OK
 

@@ -16,7 +16,7 @@ import sys
 
 import click
 
-from mesosctl.cli.common import dry_run_option, ignored_yes_option, yes_option
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, with_output_document
 from mesosctl.cli.output import secrets as views
@@ -51,10 +51,11 @@ def secret() -> None:
 @click.argument("name")
 @click.option("--raw", is_flag=True, help="Store the input byte for byte, even if it is empty.")
 @click.option("--force", is_flag=True, help="Overwrite the secret even if Marathon cannot decrypt its current value.")
+@quiet_option
 @dry_run_option
 @connection_options
 @ignored_yes_option
-def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterConnection) -> ExitCode:
+def set_(name: str, raw: bool, force: bool, quiet: bool, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Create a secret, or change its value.
 
     The value is read from standard input. On a terminal, you are prompted for it, and your typing is hidden.
@@ -81,7 +82,8 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
         # the operation needs it, so a dry run does not prompt.
         read_value_once()
     operation = SetSecret(name=name, value=read_value_once, force=force)
-    return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
+    view = views.SetSecretView(connection, name, quiet=quiet)
+    return perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
 
 def _read_secret_value(name: str, *, raw: bool) -> bytes:
