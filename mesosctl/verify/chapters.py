@@ -23,9 +23,7 @@ The test `MANAGED_FILES_TEST` compares these files with what the inventory decla
 """
 MANAGED_FILES_TEST = "test_managed_files"
 
-CONTAINERS = Omission(
-    "Running a container", "verify downloads no image; try `mesosctl example nginx | mesosctl app run -`"
-)
+CONTAINERS = Omission("Running a container", "verify downloads no image; to try one, deploy `mesosctl example nginx`")
 
 UNREACHED_REASON = "its hosts could not be reached"
 DESELECTED_REASON = "--limit, --role or -k leaves out its checks"
