@@ -214,7 +214,10 @@ GRACE_MEANING = (
     "How long a task has to exit after SIGTERM, before it gets SIGKILL. It is like `stop_grace_period` in Compose."
 )
 BACKOFF_MEANING = "How long Marathon waits before it restarts a task that has failed."
-BACKOFF_FACTOR_MEANING = "Each further failure multiplies the wait by this factor, which must be at least 1."
+BACKOFF_FACTOR_MEANING = (
+    "Each further failure multiplies the wait by this factor, which must be at least 1. Instances that fail together "
+    "count once. The wait starts over once a task has run for a minute, or has exited with 0 after ten seconds."
+)
 LONGEST_BACKOFF_MEANING = "The longest wait between two restarts. Marathon never gives up."
 ROLES_MEANING = (
     "Which of an agent's resources may be used: `*` for unreserved resources, and Marathon's Mesos role for those that "

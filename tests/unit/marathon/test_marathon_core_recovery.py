@@ -4,47 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
-import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.core.conditions import condition_of
-from mesosctl.runtime.marathon.core.launch_queue import LaunchDelays
 from mesosctl.runtime.marathon.core.structs import Condition, Goal
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import TaskID, TimeInfo
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from mesosctl.shared.marathon_model import App, AppVersionInfo
 from tests.unit.marathon.successors import SLEEP, successor
 from tests.unit.marathon_core import World
 
-V1, V2 = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
 _Reason = TaskStatus.Reason
-
-
-def app(config: str = V1, **more: Any) -> App:
-    return App("/a", cmd="x", versionInfo=AppVersionInfo(config, config), **more)
-
-
-def test_backoff_grows_to_its_maximum() -> None:
-    backoff = LaunchDelays()
-    one = app(backoffSeconds=2, backoffFactor=3.0, maxLaunchDelaySeconds=20)
-    delays = []
-    now = 100.0
-    for _ in range(4):
-        delays.append(backoff.record_failure(one, now) - now)
-        now = backoff.until(one)
-    assert delays == [2, 6, 18, 20]
-    assert backoff.record_failure(one, now + 21) == now + 21 + 2  # all was well for long enough
-
-
-def test_backoff_belongs_to_a_configuration() -> None:
-    backoff = LaunchDelays()
-    backoff.record_failure(app(), 100.0)
-    scaled = msgspec.structs.replace(app(), instances=3, version=V2)
-    assert backoff.until(scaled) == 101.0
-    assert backoff.until(app(V2)) == 0
-    backoff.reset("/a")
-    assert backoff.until(app()) == 0
 
 
 def test_a_failing_app_is_launched_ever_more_seldom() -> None:

@@ -328,7 +328,7 @@ class InstanceLifecycle:
         if instance.task and not self.kills.pending(instance.task.id):
             event = self._publish(events.unhealthy_kill(instance, reason))
             self._store_failure(event, TaskState.TASK_KILLED, _KILLED_AS_UNHEALTHY + reason)
-            self._launcher.record_failure(instance.app)
+            self._launcher.record_failure(instance)
             self._crashes.record_crash(instance, CrashKind.UNHEALTHY, reason)
             self.kill(instance)
 
@@ -425,7 +425,7 @@ class InstanceLifecycle:
         # A requested kill causes no backoff. An exit with status 0 causes one, because otherwise a short command would
         # be restarted without any pause.
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
-            self._launcher.record_failure(instance.app)
+            self._launcher.record_failure(instance)
         self._crashes.on_tasks_ended(instance)
         self._publish(events.instance_changed(_replace(instance, condition=condition)))
 

@@ -97,7 +97,7 @@ class Instances:
 
     def age(self, task: InstanceTask) -> float:
         """Return the seconds since the task was launched, unaffected by changes of the system's time."""
-        return self._clock.monotonic() - self._launched_at(task)
+        return self._clock.monotonic() - self.get_launch_time(task)
 
     def seconds_unchanged(self, app_id: str) -> float:
         """Return for how long none of an app's instances has changed, or infinity if the app has no instances."""
@@ -202,7 +202,7 @@ class Instances:
         Call this directly only for an instance that was loaded from the store, or that will be passed to `put` next. A
         changed instance keeps its position in the order of the table.
         """
-        launch_times = {task.id: self._launched_at(task) for task in instance.tasks}
+        launch_times = {task.id: self.get_launch_time(task) for task in instance.tasks}
         self._drop_from_indexes(instance.id)
         self._launched |= launch_times
         self._changed_at[instance.app_id] = self._clock.monotonic()
@@ -246,7 +246,7 @@ class Instances:
         self._effects.publish(events.add_timestamp(events.instance_changed(gone), self._clock.now()))
         self._changed(instance.app_id)
 
-    def _launched_at(self, task: InstanceTask) -> float:
+    def get_launch_time(self, task: InstanceTask) -> float:
         """Return the task's launch time on the monotonic clock.
 
         A task that is new to the table, for example after loading from the store, has only a wall-clock time

@@ -2,8 +2,8 @@
 
 An *instance* is one copy of an app or a pod. `Launcher` tries the waiting apps on each offer in rotation, and launches
 one instance at a time. If several offers arrive together, it rotates among the offers too, so that instances spread
-over the agents. Jobs, which run to completion, get the resources that the apps leave. This module also keeps each
-app's backoff after failures, and the statistics for `GET /v2/queue`.
+over the agents. Jobs, which run to completion, get the resources that the apps leave. This module also keeps the
+statistics for `GET /v2/queue`.
 
 The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled. So a
 newly elected Marathon leader has the queue as soon as it has loaded the instances. *Held* instances are not in the
@@ -38,11 +38,11 @@ from collections import Counter, deque
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import NamedTuple
 
 import msgspec
 
 from mesosctl.runtime.clock import Clock, each_in_turn
+from mesosctl.runtime.marathon.core.backoff import LaunchDelays
 from mesosctl.runtime.marathon.core.early_checks import ask_for_early_check
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -191,7 +191,7 @@ class Launcher:
 
         self._reviews = DefinitionReviews()
         """Finds the definitions that are defective, or are larger than the usual limits."""
-        self._backoff = LaunchDelays()
+        self._backoff = LaunchDelays(clock, instances)
         self._attempts = LaunchAttempts()
         self._rotation = 0
         """A counter that rotates which of the waiting apps sees the next offer first."""
@@ -286,9 +286,9 @@ class Launcher:
         self._revives.cancel()
         self.jobs.on_disconnected()
 
-    def record_failure(self, app: RunSpec) -> None:
-        """Delay the app's next launch, because one of its tasks has failed."""
-        self._backoff.record_failure(app, self._clock.monotonic())
+    def record_failure(self, instance: Instance) -> None:
+        """Delay the next launch of the instance's app, because the instance's task has failed."""
+        self._backoff.record_failure(instance)
 
     def forget(self, app_id: str) -> None:
         """Drop all that is known about an app that was removed."""
@@ -814,53 +814,6 @@ def _make_task_records(spec: RunSpec, instance: Instance, match: Match, now: flo
             for container, allocation in zip(spec.containers, match.allocations[1:], strict=True)
         )
     return (InstanceTask(id=instance.task_id, staged_at=now, ports=match.ports, since=now),)
-
-
-# Backoff.
-
-
-class _Delay(NamedTuple):
-    seconds: float
-    until: float
-
-
-class LaunchDelays:
-    """The backoff: delays the next launch of an app after its tasks have failed.
-
-    A delay belongs to one configuration of an app, which is its definition without the number of instances. So scaling
-    the app keeps the delay. After any other change, the app starts without a delay. Times are on the monotonic clock.
-    """
-
-    def __init__(self) -> None:
-        self._delays: dict[tuple[str, str], _Delay] = {}
-
-    def until(self, app: RunSpec) -> float:
-        """Return the earliest time of the app's next launch, or 0 if it has no delay."""
-        delay = self._delays.get(_make_delay_key(app))
-        return delay.until if delay else 0.0
-
-    def record_failure(self, app: RunSpec, now: float) -> float:
-        """Lengthen the app's delay after a failure, and return the earliest time of its next launch."""
-        last = self._delays.get(_make_delay_key(app))
-        longest = float(app.maxLaunchDelaySeconds)
-        # After a long time without failures, the delay starts over. Otherwise rare failures would add up to the
-        # maximum.
-        if last is None or now > last.until + longest:
-            seconds = float(app.backoffSeconds)
-        else:
-            seconds = last.seconds * app.backoffFactor
-        seconds = min(seconds, longest)
-        self._delays[_make_delay_key(app)] = _Delay(seconds, now + seconds)
-        return now + seconds
-
-    def reset(self, app_id: str) -> None:
-        """Forget the delays of all configurations of an app."""
-        for key in [key for key in self._delays if key[0] == app_id]:
-            del self._delays[key]
-
-
-def _make_delay_key(app: RunSpec) -> tuple[str, str]:
-    return app.id, config_version(app)
 
 
 # Statistics for GET /v2/queue.
