@@ -21,6 +21,10 @@ with the new leading master yet. `State.recovered` holds these agents.
 If many hosts are silent at once, the fault is probably with the network or this master. All these agents are then left
 to the usual timers. They stay there, even if most of them come back later and only a few remain silent.
 
+After a power cut of the whole cluster, hosts boot at different speeds, so many agents are missing at first. The usual
+timer for a missing agent takes ten minutes. An agent is therefore *overdue* if it is still missing `OVERDUE_SECONDS`
+after the first agent came back. The silence of an overdue agent's host counts, however many hosts are silent.
+
 This module works in *rounds* of `ROUND_SECONDS`. It counts rounds instead of reading a clock, so that a pause of the
 master does not look like silence of the agents.
 """
@@ -56,6 +60,8 @@ clusters, this module never needs to ping an agent that answers.
 """
 RETURN_ROUNDS = 10
 """How many rounds the agents of a small, healthy cluster need at most to register again after a failover."""
+OVERDUE_SECONDS = 90.0
+"""How long hosts get to boot after a wider outage. The usual timers give a registered agent just as long."""
 
 
 class _Verdict(Enum):
@@ -73,6 +79,7 @@ class _Suspect:
     agent: RegisteredAgent
     silence_counts: bool
     """Whether the host would answer a probe if it were running. Otherwise a firewall may explain its silence."""
+    is_overdue: bool = False
     verdict: _Verdict = _Verdict.OPEN
     silent_probes: int = 0
     last_probed: int = 0
@@ -116,6 +123,8 @@ class HostWatch:
 
         A mere failover of the master would cause neither. So such agents suggest a wider outage.
         """
+        self._overdue_round: int | None = None
+        """The round in which the missing agents become overdue, or None while no agent has registered."""
 
     def start(self) -> None:
         """Start the rounds, if the feature is on. Call this when the master begins to lead."""
@@ -133,6 +142,8 @@ class HostWatch:
             return
         if has_restarted and agent.id in self._state.recovered:
             self._unusual_returns.add(agent.id)
+        if self._overdue_round is None:
+            self._overdue_round = self._round + math.ceil(OVERDUE_SECONDS / ROUND_SECONDS)
         self._untested[agent.id] = None
         self.on_heard(agent)
 
@@ -205,6 +216,7 @@ class HostWatch:
 
         self._drop_departed()
         self._suspect_missing()
+        self._suspect_overdue()
         self._judge_suspects()
         self._send_probes()
         self._suspect_quiet()
@@ -220,7 +232,7 @@ class HostWatch:
         """After a failover, suspect the agents that are still missing once most of the others are back.
 
         If many agents are still missing when all should have returned, no agent is suspected. The missing agents are
-        left to the usual timers.
+        left to `_suspect_overdue`.
         """
         if not self._is_wider_outage():
             for agent in self._suspects_if_missing:
@@ -232,6 +244,14 @@ class HostWatch:
             # cluster gets more time.
             self._suspects_if_missing = []
 
+    def _suspect_overdue(self) -> None:
+        """Suspect the missing agents when they become overdue, whatever was decided about them before."""
+        if self._round != self._overdue_round or not self._state.options.watch_hosts_after_failover:
+            return
+        for agent in self._state.recovered.values():
+            if agent.answers_probes and not self.is_lost(agent):
+                self._suspects[agent.id] = _Suspect(agent, silence_counts=True, is_overdue=True)
+
     def _is_wider_outage(self) -> bool:
         """Return whether too many agents are missing or in `_unusual_returns` for a mere failover of the master.
 
@@ -242,12 +262,10 @@ class HostWatch:
     def _judge_suspects(self) -> None:
         """Report as lost the hosts that have been silent for long enough, unless too many are silent at once."""
         silent = [suspect for suspect in self._suspects.values() if suspect.silent_probes]
+        newly_silent = [suspect for suspect in silent if not suspect.is_overdue]
+        if _is_too_many(len(newly_silent), self._cluster_size()):
+            self._leave_to_timers(newly_silent)
         undecided = [suspect for suspect in silent if suspect.verdict is _Verdict.OPEN]
-        if undecided and _is_too_many(len(silent), self._cluster_size()):
-            log.warning("The hosts of %d agents are silent at once: suspecting the network", len(silent))
-            for suspect in undecided:
-                suspect.verdict = _Verdict.LEFT_TO_TIMERS
-            return
 
         # When the network fails, many hosts fall silent at once. But their agents become suspects in different rounds,
         # because agents are pinged at different times. So wait a few extra rounds, until the check above has counted
@@ -259,13 +277,20 @@ class HostWatch:
                 suspect.verdict = _Verdict.LOST
                 self._on_lost(suspect.agent)
 
+    def _leave_to_timers(self, silent: list[_Suspect]) -> None:
+        undecided = [suspect for suspect in silent if suspect.verdict is _Verdict.OPEN]
+        if undecided:
+            log.warning("The hosts of %d agents are silent at once: suspecting the network", len(silent))
+        for suspect in undecided:
+            suspect.verdict = _Verdict.LEFT_TO_TIMERS
+
     def _can_trust_silence(self, suspect: _Suspect) -> bool:
         """Return whether a suspect's silence really shows that its host is lost.
 
         Some other registered agent must still be answering. Otherwise this master itself may be cut off from the
-        network. During a wider outage, the silence of a missing agent is not trusted either.
+        network. During a wider outage, the silence of a missing agent is not trusted until it is overdue.
         """
-        if suspect.agent.id in self._state.recovered and self._is_wider_outage():
+        if suspect.agent.id in self._state.recovered and not suspect.is_overdue and self._is_wider_outage():
             return False
         return any(agent_id in self._state.agents for agent_id in self._last_heard_round)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.simulation.lost_site import MakeSite, make_site
+from tests.unit.simulation.lost_site import MakeSite, Site, make_site
 from tests.unit.simulation.world import Firewall
 
 __all__ = ["make_site"]  # a fixture
@@ -122,17 +122,43 @@ def test_a_master_that_is_cut_off_waits_also_for_the_last_agent(
     assert site.is_untouched()
 
 
-def test_a_starting_cluster_waits_for_its_slowest_host(make_site: MakeSite) -> None:
-    site = make_site(4)
+def cut_power(site: Site, *, returning: int, after: float = 10) -> None:
+    """Switch off all hosts and the leaders, and switch the last `returning` hosts on again."""
     for host in site.hosts:
         site.power_off(host)
     site.lose_leaders()
-    site.wait(10)
-    for host in site.hosts[1:]:
+    site.wait(after)
+    for host in site.hosts[-returning:]:
         site.power_on(host)
-    site.wait(200)
+
+
+@pytest.mark.parametrize(("hosts", "off", "after"), [(2, 1, 10), (4, 1, 10), (5, 2, 10), (2, 1, 200)])
+def test_a_starting_cluster_waits_a_while_for_its_slowest_hosts(
+    make_site: MakeSite, hosts: int, off: int, after: float
+) -> None:
+    site = make_site(hosts)
+    cut_power(site, returning=hosts - off, after=after)
+    site.wait(85)
     state = site.leader.master.state
-    assert (len(state.agents), len(state.recovered), len(state.unreachable)) == (3, 1, 0)
+    assert (len(state.agents), len(state.recovered), len(state.unreachable)) == (hosts - off, off, 0)
+
+    site.wait(60)
+    assert (len(state.unreachable), site.replaced(), site.containers()) == (off, hosts, hosts)
+
+
+def test_an_overdue_agent_is_not_lost_if_its_host_responds(make_site: MakeSite) -> None:
+    site = make_site(2)
+    cut_power(site, returning=1)
+    site.heal("h0")
+    site.wait(200)
+    assert not site.leader.master.state.unreachable
+
+
+def test_an_overdue_agent_is_not_lost_if_a_firewall_may_hide_its_host(make_site: MakeSite) -> None:
+    site = make_site(2, Firewall.ALWAYS)
+    cut_power(site, returning=1)
+    site.wait(200)
+    assert not site.leader.master.state.unreachable
 
 
 def test_an_instance_with_a_volume_waits_for_its_host(make_site: MakeSite) -> None:
