@@ -1,8 +1,12 @@
-"""`GROUP_BY` judges the placement that remains after a release; the other constraints hold at every moment."""
+"""Instances spread over the agents, as far as the constraints leave a choice.
+
+`GROUP_BY` judges the placement that remains after a release; the other constraints hold at every moment.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
+from itertools import permutations
 from typing import Any
 
 import pytest
@@ -138,3 +142,63 @@ def test_an_instance_that_is_being_removed_does_not_count() -> None:
     world.put({"id": "/web", "instances": 2}, force=True)
 
     assert {host: len(world.offer(host)) for host in ("a1", "a2")} == {"a1": 0, "a2": 0} | {leaving.agent.host: 1}
+
+
+@pytest.mark.parametrize("order", list(permutations(["a1", "a2", "a3"])))
+def test_each_new_instance_goes_to_the_agent_with_the_fewest(order: tuple[str, ...]) -> None:
+    world = World()
+    world.put(APP)
+    world.settle(["a1"])
+    for instances in range(3, 7):
+        world.put({"id": "/web", "instances": instances}, force=True)
+        placed = placed_on(world, *order)
+        assert (placed["a1"], placed.total()) == (2, instances)
+        assert abs(placed["a2"] - placed["a3"]) <= 1
+
+
+@pytest.mark.parametrize("apps", range(1, 5))
+def test_apps_without_constraints_that_start_together_are_all_spread(apps: int) -> None:
+    world = World()
+    ids = ["/web", *(f"/other{number}" for number in range(apps))]
+    world.put(*(APP | {"id": id} for id in ids))
+    placed_on(world, "a1", "a2")
+    for id in ids:
+        assert {instance.agent.host for instance in world.marathon.instances(id) if instance.agent} == {"a1", "a2"}
+
+
+@pytest.mark.parametrize("strategy", [{}, {"upgradeStrategy": ONE_AT_A_TIME}], ids=["at once", "one at a time"])
+def test_a_release_spreads_an_app_without_constraints(strategy: dict[str, Any]) -> None:
+    world = World()
+    world.put(APP | strategy)
+    settle(world, {"a1": "east"})
+    world.put({"id": "/web", "cmd": "next"})
+    settle(world, {"a1": "east", "a2": "east"})
+    assert hosts(world) == {"a1": 1, "a2": 1}
+
+
+def test_the_emptier_agent_is_preferred_within_a_zone() -> None:
+    world = World()
+    world.put(APP | {"constraints": [["zone", "GROUP_BY", "2"]]})
+    settle(world, {"a1": "east", "a3": "west"})
+    world.put({"id": "/web", "instances": 4})
+    settle(world, {"a1": "east", "a3": "west", "a2": "east", "a4": "west"})
+    assert hosts(world) == {"a1": 1, "a2": 1, "a3": 1, "a4": 1}
+
+
+@pytest.mark.parametrize(
+    ("fields", "resources"),
+    [({}, "cpus:0.5;mem:100"), ({"constraints": [["hostname", "CLUSTER"]]}, "cpus:8;mem:100")],
+    ids=["too small", "forbidden"],
+)
+def test_an_emptier_agent_that_does_not_fit_delays_nothing(fields: dict[str, Any], resources: str) -> None:
+    world = World()
+    world.put(APP | fields | {"instances": 3})
+    world.marathon.handle_offers([offer("a1", "a1"), offer("a2", "a2", resources)])
+    assert placed_on(world) == {"a1": 3}
+
+
+def test_an_app_without_constraints_does_not_wait_for_an_emptier_agent() -> None:
+    world = World()
+    world.offer("a2")
+    world.put(APP)
+    assert placed_on(world, "a1") == {"a1": 2}

@@ -38,6 +38,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from random import Random
+from typing import NamedTuple
 
 import msgspec
 
@@ -48,6 +49,7 @@ from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer
+from mesosctl.runtime.marathon.core.offer_choice import OfferChoice
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, joins_occupied_group
 from mesosctl.runtime.marathon.core.offer_resources import (
     find_volumes,
@@ -153,6 +155,13 @@ class _OfferUse:
     def is_full(self) -> bool:
         is_large = self.launch_bytes > _LAUNCH_BYTES_PER_OFFER or len(self.operations) >= _OPERATIONS_PER_OFFER
         return is_large or self.is_exclusive
+
+
+class _Batch(NamedTuple):
+    """The offers that have arrived together."""
+
+    uses: Sequence[_OfferUse]
+    choice: OfferChoice
 
 
 class Launcher:
@@ -406,14 +415,15 @@ class Launcher:
         """
         revives_before = self._revives.sent
         uses = [self._prepare_offer(offer) for offer in offers]
+        batch = _Batch(uses, OfferChoice([use.remaining.agent.id for use in uses]))
         launches_left = max(_LAUNCHES_PER_BATCH, _LAUNCHES_PER_BATCHED_OFFER * len(uses))
 
-        # Each round puts at most one launch on each offer, which spreads the instances over the agents.
+        # Each round gives each offer one turn to launch something, which spreads the instances over the agents.
         has_progressed = True
         while has_progressed:
             has_progressed = False
             for use in uses:
-                if launches_left and (yield from self._place_one(use)):
+                if launches_left and (yield from self._place_one(use, batch)):
                     self._spreading.remember_offer(use.remaining)
                     launches_left -= 1
                     has_progressed = True
@@ -522,11 +532,11 @@ class Launcher:
                 confirmed = _replace(instance, agent=remaining.agent, reservation=reservation, spare=None)
             self._instances.put(confirmed, quiet=True)
 
-    def _place_one(self, use: _OfferUse) -> _PlacementSearch:
+    def _place_one(self, use: _OfferUse, batch: _Batch) -> _PlacementSearch:
         """Add one spare, instance or job run to an offer, in that order of priority. Return whether anything fitted."""
         if self._reserve_next_spare(use):
             return True
-        if (yield from self._launch_next_instance(use)):
+        if (yield from self._launch_next_instance(use, batch)):
             return True
         return (yield from self._launch_job(use))
 
@@ -575,12 +585,13 @@ class Launcher:
         if self._instances.needing_site:
             self._want_offers()
 
-    def _launch_next_instance(self, use: _OfferUse) -> _PlacementSearch:
+    def _launch_next_instance(self, use: _OfferUse, batch: _Batch) -> _PlacementSearch:
         """Try the waiting apps on an offer until an app launches an instance. Return whether that happened.
 
-        An app that has been tried is taken out of `use.turns`. `_launch` puts the app back if it should be tried again.
+        The instance is launched on another offer of the batch if that spreads the app better. An app that has been
+        tried is taken out of `use.turns`, and is put back if it should be tried again.
         """
-        if len(use.launched) == self._options.max_instances_per_offer or use.is_full:
+        if not self._takes_more_instances(use):
             use.turns.clear()
 
         for _ in range(len(use.turns)):
@@ -598,10 +609,33 @@ class Launcher:
                 continue
 
             with self.faults.contain_errors(app_id, "launch it"):
-                if self._launch(use, instance, app):
+                if self._launch_on_emptier_agent(use, batch, instance, app) or self._launch(use, instance, app):
+                    use.turns.append(app_id)
                     return True
             yield
         return False
+
+    def _takes_more_instances(self, use: _OfferUse) -> bool:
+        return len(use.launched) != self._options.max_instances_per_offer and not use.is_full
+
+    def _launch_on_emptier_agent(self, use: _OfferUse, batch: _Batch, instance: Instance, app: RunSpec) -> bool:
+        """Launch the instance on an agent that has fewer of the app's instances than the agent of `use` has.
+
+        Return False if the batch has no such offer that fits.
+        """
+        if instance.reservation or len(batch.uses) == 1:
+            return False
+        placed, now = self._instances.placement(app), self._clock.now()
+
+        def match(index: int) -> Match | tuple[Reason, ...]:
+            other = batch.uses[index]
+            return self.matcher.match(app, other.remaining, placed, now) if self._takes_more_instances(other) else ()
+
+        index = batch.choice.find_emptier_offer(app, placed, use.remaining.agent.id, match)
+        if index is None or not self._launch(batch.uses[index], instance, app):
+            return False
+        self._spreading.remember_offer(batch.uses[index].remaining)
+        return True
 
     def _launch(self, use: _OfferUse, instance: Instance, app: RunSpec) -> bool:
         """Add the launch of this instance to the offer if the instance fits, and return whether it was added.
@@ -609,8 +643,8 @@ class Launcher:
         An instance of an app with volumes also gets its reservation here. If this method raises, the offer is left as
         it was.
 
-        The app is put back into `use.turns` after a launch. It is also put back if the launch was only postponed, in
-        order to spread the app over its `GROUP_BY` groups.
+        The app is put back into `use.turns` if the launch was only postponed, in order to spread the app over its
+        `GROUP_BY` groups.
         """
         # The master may refuse a definition that is over the usual limits, and would then refuse the whole call. So
         # such a launch must be alone on its offer.
@@ -661,7 +695,6 @@ class Launcher:
         use.operations += [*reserve_ops, launch]
         use.launch_bytes += size
         use.is_exclusive = is_oversized
-        use.turns.append(app.id)
         return True
 
     def _resolve_secrets(self, app: RunSpec) -> SecretValues | None:

@@ -9,9 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import TypeVar
 
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, TaskAgent
 from mesosctl.shared.marathon_model import config_version
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -26,6 +29,8 @@ class Placement:
 
     present: Counter[TaskAgent] = field(default_factory=Counter)
     remaining: Counter[TaskAgent] = field(default_factory=Counter)
+    remaining_by_agent_id: Counter[str] = field(default_factory=Counter)
+    """The counts of `remaining` by id, which stays the same when an agent's address or attributes change."""
 
     def counted_by(self, operator: str) -> Counter[TaskAgent]:
         """Return the counts that a constraint with this operator uses."""
@@ -38,24 +43,31 @@ class Placement:
         changes with every edit of the definition except scaling. An upgrade replaces the instances that have another
         `config_version`.
         """
-        counters = (self.present, self.remaining) if _remains(instance, configuration) else (self.present,)
-        for counter in counters:
-            for agent in _list_occupied_agents(instance):
-                counter[agent] += change
-                if counter[agent] <= 0:
-                    del counter[agent]
+        remains = _remains(instance, configuration)
+        for agent in _list_occupied_agents(instance):
+            _change_count(self.present, agent, change)
+            if remains:
+                _change_count(self.remaining, agent, change)
+                _change_count(self.remaining_by_agent_id, agent.id, change)
 
     def add_new(self, agent: TaskAgent) -> None:
         """Count one more instance of the new configuration on this agent."""
         self.present[agent] += 1
         self.remaining[agent] += 1
+        self.remaining_by_agent_id[agent.id] += 1
 
     def without(self, instances: Iterable[Instance], configuration: str) -> Placement:
         """Return a copy in which these instances are not counted."""
-        rest = Placement(self.present.copy(), self.remaining.copy())
+        rest = Placement(self.present.copy(), self.remaining.copy(), self.remaining_by_agent_id.copy())
         for instance in instances:
             rest.count(instance, configuration, change=-1)
         return rest
+
+
+def _change_count(counter: Counter[T], key: T, change: int) -> None:
+    counter[key] += change
+    if counter[key] <= 0:
+        del counter[key]
 
 
 def _remains(instance: Instance, configuration: str) -> bool:
