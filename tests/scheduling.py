@@ -41,6 +41,7 @@ SHARED = {
         "integration/test_docker_tasks",
         "integration/test_first_mistakes",
         "integration/test_image_pruning",
+        "integration/test_image_pulls",
         "integration/test_registry_login",
         "integration/test_marathon",
     ),

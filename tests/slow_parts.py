@@ -18,6 +18,7 @@ FEATURES = {
         "integration/test_drain",
         "integration/test_first_mistakes",
         "integration/test_image_pruning",
+        "integration/test_image_pulls",
         "integration/test_jobs_failover",
         "integration/test_registry_login",
     ),

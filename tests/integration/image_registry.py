@@ -6,16 +6,19 @@ import gzip
 import hashlib
 import io
 import json
+import os
 import tarfile
 import threading
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from mesosctl.runtime.docker.wrong_processor import HOST_ARCHITECTURE
 from tests.integration.docker_engine import root_file_system
 
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
+_CHUNK_BYTES = 2**15
 
 
 class Registry(ThreadingHTTPServer):
@@ -23,12 +26,21 @@ class Registry(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.files: dict[str, bytes] = {"/v2/": b"{}"}
         self.requests = 0
+        self.bytes_per_second: float | None = None
+        """Limits the speed at which each layer is sent."""
+        self.sends_layers, self.answers = threading.Event(), threading.Event()
+        """Clear these to let downloads stall halfway, or to leave all requests unanswered."""
+        self.sends_layers.set()
+        self.answers.set()
         self._root = root_file_system(("sh", "sleep"))
         self._layer = gzip.compress(self._root, 1)
 
-    def push(self, tag: str, megabytes: int = 0, architecture: str = HOST_ARCHITECTURE) -> str:
+    def push(
+        self, tag: str, megabytes: int = 0, architecture: str = HOST_ARCHITECTURE, *, is_compressible: bool = True
+    ) -> str:
         """Publish a new image under a tag, and return its name. With `megabytes` it has a layer of its own."""
-        own = [_layer_with(tag.encode() + bytes(megabytes * 2**20))] if megabytes else []
+        filling = (bytes if is_compressible else os.urandom)(megabytes * 2**20)
+        own = [_layer_with(tag.encode() + filling)] if megabytes else []
         layers = [self._layer, *(gzip.compress(layer, 1) for layer in own)]
         config = {
             "architecture": architecture,
@@ -56,6 +68,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_HEAD(self) -> bytes:
         self.server.requests += 1
+        self.server.answers.wait()
         content = self.server.files.get(self.path, b"")
         self.send_response(200 if content else 404)
         self.send_header("Content-Type", MANIFEST if "/manifests/" in self.path else "application/octet-stream")
@@ -65,7 +78,15 @@ class _Handler(BaseHTTPRequestHandler):
         return content
 
     def do_GET(self) -> None:
-        self.wfile.write(self.do_HEAD())
+        content = self.do_HEAD()
+        # The engine hangs up when a pull is cancelled.
+        with suppress(ConnectionError):
+            for start in range(0, len(content), _CHUNK_BYTES):
+                if start > len(content) / 2:
+                    self.server.sends_layers.wait()
+                if start and self.server.bytes_per_second:
+                    time.sleep(_CHUNK_BYTES / self.server.bytes_per_second)
+                self.wfile.write(content[start : start + _CHUNK_BYTES])
 
     def log_message(self, format: str, *args: object) -> None:
         pass
@@ -91,4 +112,6 @@ def registry() -> Iterator[Registry]:
         try:
             yield server
         finally:
+            server.answers.set()
+            server.sends_layers.set()
             server.shutdown()

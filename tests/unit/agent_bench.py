@@ -61,6 +61,7 @@ class Bench:
         found: RecoveredState | None = None,
         acls: Acls | None = None,
         is_certificate_out_of_date: bool = False,
+        is_registration_timeout_explicit: bool = False,
     ) -> None:
         types = FrameworkInfo.Capability.Type
         capabilities = [types.MULTI_ROLE, *([types.PARTITION_AWARE] if partition_aware else [])]
@@ -85,7 +86,12 @@ class Bench:
         info = AgentInfo(hostname="agent.corp", resources=(scalar("cpus", 2.0), scalar("mem", 1024)))
         self.agent = Agent(
             info,
-            Settings(ip="10.0.0.1", acls=acls, is_certificate_out_of_date=lambda: is_certificate_out_of_date),
+            Settings(
+                ip="10.0.0.1",
+                acls=acls,
+                is_certificate_out_of_date=lambda: is_certificate_out_of_date,
+                is_registration_timeout_explicit=is_registration_timeout_explicit,
+            ),
             self.clock,
             self,
             store,

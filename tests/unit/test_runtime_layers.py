@@ -37,6 +37,8 @@ LAYERS = (
         "docker_down",
         "hidden_values",
         "imports",
+        "download_progress",
+        "download_reports",
         "needed_images",
         "secret_values",
         "tls",

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 import click
+from click.core import ParameterSource
 
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import connection_options
@@ -49,7 +50,10 @@ _stable_option = _make_seconds_option(
     "How long the new instances must keep running before the deployment counts as successful.",
 )
 _timeout_option = _make_seconds_option(
-    "--timeout", _DEFAULTS.timeout, "How long to wait for the deployment.", minimum=0.1
+    "--timeout",
+    _DEFAULTS.timeout,
+    "How long to wait for the deployment. The default starts over while a download makes progress.",
+    minimum=0.1,
 )
 _quiet_option = click.option("-q", "--quiet", is_flag=True, help="Print only errors and warnings.")
 _wait_option = click.option(
@@ -67,7 +71,8 @@ def waiting_options(function: Function) -> Function:
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
         wait_values = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
-        return function(*args, options=WaitOptions(**wait_values), **kwargs)
+        is_explicit = click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT
+        return function(*args, options=WaitOptions(**wait_values, is_timeout_explicit=is_explicit), **kwargs)
 
     decorated: Function = _timeout_option(_quiet_option(connection_options(inject)))
     return decorated

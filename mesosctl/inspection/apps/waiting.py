@@ -22,6 +22,7 @@ from mesosctl.clients.marathon import APP_STATE_PARTS, Deployment, MarathonClien
 from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.causes.cause import Cause
+from mesosctl.inspection.apps.download_watch import DownloadWatch
 from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.support.refused_logins import raise_if_refused
@@ -154,13 +155,14 @@ def watch_deployments(
     goal: WaitGoal,
     *,
     timeout: float,
+    waits_for_downloads: bool = False,
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[Snapshot]:
     """Yield a snapshot of these apps and pods at each poll, until their deployments finish and `goal` is reached.
 
     If `deployments` is empty, any deployment that affects the apps is awaited. If Marathon does not respond, the
-    polling continues.
+    polling continues. With `waits_for_downloads`, `timeout` starts over whenever a download makes progress.
 
     Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
     Raises DeploymentReplaced if another change has replaced the deployments, and MarathonError if a request is refused.
@@ -168,9 +170,12 @@ def watch_deployments(
     poller = _Poller(marathon, ids, deployments, goal.until_destroyed)
     deadline = clock() + timeout
     ready_stopwatch, unready_stopwatch = _Stopwatch(clock), _Stopwatch(clock)
+    downloads = DownloadWatch()
 
     while True:
         snapshot = poller.take_snapshot()
+        if waits_for_downloads and downloads.has_advanced(snapshot.apps.values()):
+            deadline = clock() + timeout
         yield replace(snapshot, seconds_left=deadline - clock())
 
         has_ended = not snapshot.outage and not poller.is_deploying

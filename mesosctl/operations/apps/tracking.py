@@ -52,6 +52,8 @@ class WaitOptions:
 
     wait: bool = True
     timeout: float = 600.0
+    is_timeout_explicit: bool = False
+    """Whether the user has chosen `timeout`. Otherwise it starts over whenever a download makes progress."""
     patience: float = PATIENCE
     """How long an instance may have a problem before the release counts as failed.
 
@@ -238,7 +240,12 @@ class DeploymentTracker:
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
             for snapshot in watch_deployments(
-                self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout
+                self.connection.marathon,
+                ids,
+                deployments,
+                goal,
+                timeout=self.options.timeout,
+                waits_for_downloads=not self.options.is_timeout_explicit,
             ):
                 self.last = snapshot
                 self.emit(snapshot)

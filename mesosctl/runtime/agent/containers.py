@@ -26,6 +26,7 @@ from mesosctl.runtime.agent.containerizer.isolation import make_isolators
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_own_groups
 from mesosctl.runtime.agent.containerizer.mesos import MesosContainerizer
 from mesosctl.runtime.agent.core import Agent
+from mesosctl.runtime.agent.downloads import Downloads
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.environment import (
     AgentAddress,
@@ -36,7 +37,7 @@ from mesosctl.runtime.agent.environment import (
     parse_configured_variables,
 )
 from mesosctl.runtime.agent.executor_api import ExecutorStreams
-from mesosctl.runtime.agent.fetching import Destination, Fetcher
+from mesosctl.runtime.agent.fetching import Destination, Fetcher, describe_files
 from mesosctl.runtime.agent.fork_server_client import DOCKER_MODULE, ForkServer
 from mesosctl.runtime.agent.group_accounts import prepare_accounts
 from mesosctl.runtime.agent.master_link import MasterLink
@@ -123,6 +124,7 @@ class Containers:
         # The fork server is a helper process that starts executors quickly.
         self._fork_server = ForkServer(self._on_spawned, self._on_exited, [DOCKER_MODULE] if DOCKER in names else [])
         self.fetcher = Fetcher(flags, self._fork_server)
+        self._downloads = Downloads(flags, LoopClock(), lambda: self.agent, self.send_to_master)
         self._collector = collector
         collector.watch(self.fetcher)
 
@@ -167,7 +169,7 @@ class Containers:
             from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
             docker = DockerContainerizer(
-                self._flags, self._fork_server, clock, self._list_executors, self._collector.make_room
+                self._flags, self._fork_server, clock, self._list_executors, self._collector.make_room, self._downloads
             )
             self._docker, self.docker_sessions = docker, DockerSessions(docker.engine)
             return docker
@@ -425,8 +427,11 @@ class Containers:
             # The id of a nested container has the form `EXECUTOR_CONTAINER_ID.CHILD`.
             executor_container_id = destination.container_id.partition(".")[0]
             _, executor = self.agent.registry.find_container(executor_container_id) or (None, None)
-            async with self._fetch_slots.take_slot(owner_of(executor) if executor else ""):
-                await self.fetcher.fetch(uris, destination)
+            async with (
+                self._downloads.watch(executor_container_id, describe_files(uris)) as download,
+                self._fetch_slots.take_slot(owner_of(executor) if executor else ""),
+            ):
+                await self.fetcher.fetch(uris, destination, download)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
         """Link an executor's persistent volumes into its sandbox.

@@ -82,6 +82,8 @@ class Settings(msgspec.Struct, frozen=True):
     ip: str
     """The address that containers report."""
     registration_timeout: float = 60.0
+    is_registration_timeout_explicit: bool = False
+    """Whether the operator has set `registration_timeout`. Only then does it include the time for downloads."""
     reregistration_timeout: float = 2.0
     """How long recovered executors may take to subscribe again."""
     is_certificate_out_of_date: Callable[[], bool] = lambda: False
@@ -393,9 +395,12 @@ class Agent:
 
     def _launch(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """Launch an executor's container, which is destroyed if the executor does not subscribe in time."""
+        self._start_registration_timer(executor)
+        self._effects.launch(framework.info, executor)
+
+    def _start_registration_timer(self, executor: ExecutorRecord) -> None:
         seconds = self._settings.registration_timeout
         executor.timer = self._clock.after(seconds, lambda: self._registration_timed_out(executor))
-        self._effects.launch(framework.info, executor)
 
     def _deliver_queued_tasks(self, executor: ExecutorRecord) -> None:
         """Send the queued tasks to a subscribed executor. The container's limits are raised for these tasks first."""
@@ -592,6 +597,21 @@ class Agent:
 
     # Containers
 
+    def note_download(self, container_id: str, subject: str | None) -> None:
+        """Note that a download for a container has begun, or with None that it has ended.
+
+        The default registration timeout starts over after a download, which has its own limit (see `downloads.py`).
+        """
+        _, executor = self.registry.find_container(container_id) or (None, None)
+        if executor is None or executor.state is not ExecutorState.REGISTERING:
+            return
+
+        executor.download = subject
+        if not self._settings.is_registration_timeout_explicit:
+            executor.stop_timer()
+            if subject is None:
+                self._start_registration_timer(executor)
+
     def container_launched(self, container_id: str, pid: int) -> None:
         if owners := self.registry.find_container(container_id):
             framework, executor = owners
@@ -631,6 +651,8 @@ class Agent:
 
     def _registration_timed_out(self, executor: ExecutorRecord) -> None:
         text = f"Executor did not register within {format_duration(self._settings.registration_timeout)}"
+        if executor.download:
+            text += f" (executor_registration_timeout): the download of {executor.download} had not finished"
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT, text))
 
     def _reregistration_timed_out(self, executor: ExecutorRecord) -> None:

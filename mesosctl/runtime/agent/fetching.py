@@ -26,12 +26,15 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.agent.downloads import Download
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.agent.trees import delete_tree
+from mesosctl.runtime.download_progress import Progress
 from mesosctl.runtime.fetcher.plan import PLAN_VARIABLE, WORKING_DIRECTORY, FetchError, Item, Plan, basename
+from mesosctl.runtime.fetcher.progress_file import read_progress
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.process.spawn import SpawnRequest
 from mesosctl.runtime.protocol.containers import CommandInfo
@@ -114,16 +117,16 @@ class Fetcher:
     def _used_bytes(self) -> int:
         return sum(entry.size for entry in self._entries.values())
 
-    async def fetch(self, uris: Sequence[CommandInfo.URI], destination: Destination) -> None:
-        """Fetch URIs into a sandbox. Raises LaunchError."""
+    async def fetch(self, uris: Sequence[CommandInfo.URI], destination: Destination, download: Download) -> None:
+        """Fetch URIs into a sandbox, and let `download` measure the progress. Raises LaunchError."""
         if not uris:
             return
 
         entries_in_use: list[_Entry] = []
         try:
-            items = [await self._plan_item(uri, destination, entries_in_use) for uri in uris]
+            items = [await self._plan_item(uri, destination, entries_in_use, download) for uri in uris]
             # `WORKING_DIRECTORY` is the working directory of the fetcher process, which is the sandbox.
-            await self._run_fetcher(destination, WORKING_DIRECTORY, items, destination.container_id)
+            await self._run_fetcher(destination, WORKING_DIRECTORY, items, destination.container_id, download)
         except BaseException:
             self._failed += 1
             raise
@@ -133,7 +136,9 @@ class Fetcher:
             self._make_room()
         self._succeeded += 1
 
-    async def _plan_item(self, uri: CommandInfo.URI, destination: Destination, entries_in_use: list[_Entry]) -> Item:
+    async def _plan_item(
+        self, uri: CommandInfo.URI, destination: Destination, entries_in_use: list[_Entry], download: Download
+    ) -> Item:
         """Return the fetcher process's instructions for one URI.
 
         If the URI has `cache` set, the file is first downloaded into the cache. The cache entry's reference count
@@ -144,14 +149,14 @@ class Fetcher:
         if not uri.cache:
             return item
 
-        entry = await self._get_or_download(uri.value, destination)
+        entry = await self._get_or_download(uri.value, destination, download)
         if entry is None:
             return item
         entry.users += 1
         entries_in_use.append(entry)
         return msgspec.structs.replace(item, cached=str(entry.path))
 
-    async def _get_or_download(self, uri: str, destination: Destination) -> _Entry | None:
+    async def _get_or_download(self, uri: str, destination: Destination, download: Download) -> _Entry | None:
         """Return the cache entry for a URI, and download the file first if it is not cached yet.
 
         If another task is already downloading the file, wait for that download. Returns None if the file cannot be
@@ -181,9 +186,8 @@ class Fetcher:
         self._entries[key] = entry
         try:
             item = Item(uri, output_file=entry.path.name)
-            await self._run_fetcher(
-                destination, str(entry.path.parent), [item], f"{destination.container_id}.cache{self._last_file_number}"
-            )
+            name = f"{destination.container_id}.cache{self._last_file_number}"
+            await self._run_fetcher(destination, str(entry.path.parent), [item], name, download)
             status = entry.path.stat()
             entry.size, entry.modified_ns = status.st_size, status.st_mtime_ns
             entry.ready.set_result(True)
@@ -252,7 +256,9 @@ class Fetcher:
             if kind is Kind.CACHED_FILE and self._is_idle(key, entry)
         ]
 
-    async def _run_fetcher(self, destination: Destination, directory: str, items: Iterable[Item], name: str) -> None:
+    async def _run_fetcher(
+        self, destination: Destination, directory: str, items: Iterable[Item], name: str, download: Download
+    ) -> None:
         """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails.
 
         `name` must be unique, because the fork server uses it to identify the process.
@@ -262,10 +268,20 @@ class Fetcher:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESOS_")}
         environment[PLAN_VARIABLE] = msgspec.json.encode(plan).decode()
 
+        download.measure = partial(read_progress, destination.directory)
         status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", destination.directory, environment))
+        download.measure = Progress
         if status != 0:
             reason = _read_last_error_line(destination.directory)
             raise LaunchError(f"Failed to fetch all URIs for container '{destination.container_id}': {reason}")
+
+
+def describe_files(uris: Sequence[CommandInfo.URI]) -> str:
+    """Return a short name for these downloads, without the credentials or the query of a URI."""
+    if len(uris) > 1:
+        return f"{len(uris)} files"
+    path = without_login(uris[0].value).partition("?")[0]
+    return f"file {path.rpartition('/')[2]}"
 
 
 def _choose_cache_directory(flags: AgentFlags) -> Path:

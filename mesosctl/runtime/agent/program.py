@@ -115,6 +115,7 @@ async def run(flags: AgentFlags) -> None:
     settings = Settings(
         ip=address.ip,
         registration_timeout=flags.executor_registration_timeout,
+        is_registration_timeout_explicit="executor_registration_timeout" in flags.given,
         reregistration_timeout=flags.executor_reregistration_timeout,
         is_certificate_out_of_date=partial(_is_certificate_out_of_date, tls_settings, address),
         recovery_timeout=flags.recovery_timeout,

@@ -149,6 +149,8 @@ class ExecutorRecord:
     """The most recent terminal tasks whose updates have all been acknowledged."""
     timer: Timer | None = None
     """The registration timeout, or the grace period of a shutdown."""
+    download: str | None = None
+    """What is being downloaded for the container before it can start, such as `image nginx:1.28`."""
     ending: Ending | None = None
     """Why the container is being destroyed, if that is known."""
 

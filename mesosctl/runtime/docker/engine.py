@@ -121,8 +121,13 @@ class Engine:
         config = (details or {}).get("Config") or {}
         return config.get("WorkingDir") or None
 
-    async def pull(self, image: str, login: Mapping[str, str] | None) -> None:
-        """Pull an image. `login` has the credentials for the registry, as the API's AuthConfig object."""
+    async def pull(
+        self, image: str, login: Mapping[str, str] | None, on_progress: Callable[[Json], None] = lambda message: None
+    ) -> None:
+        """Pull an image, and pass each of the engine's progress messages to `on_progress`.
+
+        `login` has the credentials for the registry, as the API's AuthConfig object.
+        """
         headers = {}
         if login:
             headers["X-Registry-Auth"] = base64.urlsafe_b64encode(json.dumps(login).encode()).decode()
@@ -133,6 +138,7 @@ class Engine:
                 progress = json.loads(line)
                 if problem := (progress.get("errorDetail") or {}).get("message") or progress.get("error"):
                     raise EngineError(problem)
+                on_progress(progress)
 
     # Containers
 

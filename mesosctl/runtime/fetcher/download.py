@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import base64
 import http.client
+import io
 import os
-import shutil
 import urllib.error
 import urllib.request
 from typing import IO, Any
 from urllib.parse import quote, unquote, unquote_to_bytes, urlsplit
 
 from mesosctl.runtime.fetcher.plan import FetchError
+from mesosctl.runtime.fetcher.progress_file import ProgressWriter
 from mesosctl.runtime.secret_values import split_login, without_login
 from mesosctl.shared import client_tls
 
@@ -30,7 +31,7 @@ Printable ASCII is sent exactly as it was written, because any change would inva
 _AUTHORIZATION = "Authorization"
 
 
-def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: str) -> None:
+def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: str, progress: ProgressWriter) -> None:
     """Write the content of a URI to `file`. Raises FetchError if that fails.
 
     A download is aborted when no data arrives for `stall_seconds`. A relative path is looked up in the directory
@@ -41,15 +42,25 @@ def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: s
     try:
         scheme = urlsplit(redacted_uri).scheme if "://" in redacted_uri else ""
         if scheme in _REMOTE_SCHEMES:
-            _download_remote(uri, file, stall_seconds, proxy_recorder)
+            _download_remote(uri, file, stall_seconds, proxy_recorder, progress)
         elif scheme in ("", "file"):
             with open(_resolve_local_path(redacted_uri, scheme, frameworks_home), "rb") as source:
-                shutil.copyfileobj(source, file, _CHUNK_BYTES)
+                copy_with_progress(source, file, progress)
         else:
             raise FetchError(f"Failed to fetch '{redacted_uri}': URIs of the scheme '{scheme}' are not supported")
     except (OSError, http.client.HTTPException, ValueError) as error:
         proxy_note = f" (through the proxy {proxy_recorder.proxy})" if proxy_recorder.proxy else ""
         raise FetchError(f"Failed to fetch '{redacted_uri}': {_describe_error(error)}{proxy_note}") from None
+
+
+def copy_with_progress(
+    source: io.BufferedIOBase, file: IO[bytes], progress: ProgressWriter, size: int | None = None
+) -> None:
+    progress.begin_file(size)
+    # Unlike `read`, `read1` returns whatever has arrived, so that even a trickle counts as progress.
+    while chunk := source.read1(_CHUNK_BYTES):
+        file.write(chunk)
+        progress.add_received(len(chunk))
 
 
 def _resolve_local_path(uri: str, scheme: str, frameworks_home: str) -> str:
@@ -70,13 +81,15 @@ def _resolve_local_path(uri: str, scheme: str, frameworks_home: str) -> str:
     return os.path.join(frameworks_home, uri)
 
 
-def _download_remote(uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _ProxyRecorder) -> None:
+def _download_remote(
+    uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _ProxyRecorder, progress: ProgressWriter
+) -> None:
     """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from Content-Length."""
     # Build a new opener each time. The global opener of urllib reads the proxy variables only once.
     opener = urllib.request.build_opener(_RedirectHandler, _HttpsHandler, proxy_recorder)
     with opener.open(_build_request(uri), timeout=stall_seconds) as response:
         expected_size = response.headers.get("Content-Length")
-        shutil.copyfileobj(response, file, _CHUNK_BYTES)
+        copy_with_progress(response, file, progress, None if expected_size is None else int(expected_size))
         if expected_size is not None and file.tell() != int(expected_size):
             raise ValueError(f"the download ended after {file.tell()} of {expected_size} bytes")
 

@@ -7,17 +7,20 @@ the plan. It reports its progress on standard error.
 from __future__ import annotations
 
 import importlib
+import io
 import os
 import re
-import shutil
 import sys
 from collections.abc import Mapping
+from contextlib import closing
+from typing import Any
 
 import msgspec
 
 from mesosctl.runtime.fetcher.archives import extract, is_archive
-from mesosctl.runtime.fetcher.download import download
+from mesosctl.runtime.fetcher.download import copy_with_progress, download
 from mesosctl.runtime.fetcher.plan import PLAN_VARIABLE, FetchError, Item, Plan, basename
+from mesosctl.runtime.fetcher.progress_file import ProgressWriter
 from mesosctl.runtime.fetcher.tree import SandboxTree
 from mesosctl.runtime.process.user import become_user
 from mesosctl.runtime.secret_values import without_login
@@ -38,13 +41,14 @@ def fetch(plan: Plan) -> None:
     """Fetch all items of a plan into its directory. Raises FetchError or OSError at the first one that fails."""
     # All writes go through this object, which refuses paths that lead out of the directory.
     tree = SandboxTree(plan.directory)
-    for item in plan.items:
-        _log(f"Fetching URI '{without_login(item.uri)}'")
-        _fetch_item(item, plan, tree)
+    with closing(ProgressWriter()) as progress:
+        for item in plan.items:
+            _log(f"Fetching URI '{without_login(item.uri)}'")
+            _fetch_item(item, plan, tree, progress)
     tree.finish()
 
 
-def _fetch_item(item: Item, plan: Plan, tree: SandboxTree) -> None:
+def _fetch_item(item: Item, plan: Plan, tree: SandboxTree, progress: ProgressWriter) -> None:
     """Download one URI or copy it from the cache, and unpack it if it is an archive that should be extracted.
 
     `item.cached` is the path of the file in the agent's cache, or None if the URI must be downloaded. A cached archive
@@ -56,7 +60,7 @@ def _fetch_item(item: Item, plan: Plan, tree: SandboxTree) -> None:
     if item.cached is None or not must_unpack:
         with tree.create_file(name, 0o755 if item.executable else 0o644, into_volumes=True) as file:
             if item.cached is None:
-                download(item.uri, file, plan.stall_seconds, plan.frameworks_home)
+                download(item.uri, file, plan.stall_seconds, plan.frameworks_home, progress)
                 # This also covers a download into the cache, where the page would outlast the block.
                 if is_archive(name):
                     file.flush()
@@ -64,15 +68,28 @@ def _fetch_item(item: Item, plan: Plan, tree: SandboxTree) -> None:
                 _log(f"Fetched '{without_login(item.uri)}' to '{name}'")
             else:
                 with open(item.cached, "rb") as cached_file:
-                    shutil.copyfileobj(cached_file, file)
+                    copy_with_progress(cached_file, file, progress)
                 _log(f"Copied '{without_login(item.uri)}' from the cache to '{name}'")
 
     if must_unpack:
         if item.cached:
             _reject_html_page(item.cached, item.uri)
-        with open(item.cached or os.path.join(plan.directory, name), "rb") as archive:
+        with io.BufferedReader(_ArchiveFile(item.cached or os.path.join(plan.directory, name), progress)) as archive:
             extract(archive, os.path.basename(name), tree)
         _log(f"Extracted '{name}'")
+
+
+class _ArchiveFile(io.FileIO):
+    """An archive that counts whatever is read from it as unpacked."""
+
+    def __init__(self, path: str, progress: ProgressWriter) -> None:
+        super().__init__(path)
+        self._progress = progress
+
+    def readinto(self, buffer: Any) -> int:
+        size = super().readinto(buffer) or 0
+        self._progress.add_unpacked(size)
+        return size
 
 
 def _reject_html_page(path: str, uri: str) -> None:

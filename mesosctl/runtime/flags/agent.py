@@ -99,7 +99,7 @@ class AgentFlags(MesosFlags):
         TEXT, "Variables for all executors and tasks, as a JSON object of strings."
     )
     executor_registration_timeout: float = flag(
-        DURATION, "1mins", "How long a new executor may take to subscribe before it is killed."
+        DURATION, "1mins", "How long a new executor may take to subscribe. Downloads count only if this flag is given."
     )
     executor_reregistration_timeout: float = flag(
         DURATION, "2secs", "How long executors may take to reconnect to a restarted agent, up to 15secs."
@@ -109,7 +109,9 @@ class AgentFlags(MesosFlags):
     )
     fetcher_cache_dir: str = flag(PATH, "", "Directory of the fetcher's cache; by default `fetch` in the work_dir.")
     fetcher_cache_size: int = flag(SIZE, "2GB", "Maximum size of the fetcher's cache.")
-    fetcher_stall_timeout: float = flag(DURATION, "1mins", "How long a download may stall before it is aborted.")
+    fetcher_stall_timeout: float = flag(
+        DURATION, "1mins", "How long a download or an image pull may stall before it is aborted."
+    )
     frameworks_home: str = flag(TEXT, "", "Directory for URIs that are relative paths.")
     gc_delay: float = flag(DURATION, "1weeks", "Maximum time that the sandboxes of ended containers are kept.")
     gc_disk_headroom: float = flag(

@@ -10,7 +10,7 @@ import logging
 from base64 import b64encode
 from contextlib import suppress
 
-from mesosctl.runtime import agent_news, needed_images
+from mesosctl.runtime import agent_news, download_reports, needed_images
 from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.clock import Turns
 from mesosctl.runtime.framework.errors import RefusedError
@@ -33,6 +33,7 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
 
     - With `needed_images.EXECUTOR_ID`, an agent asks which Docker images it must keep.
     - With `agent_news.EXECUTOR_ID`, the master reports an agent's current host name, zone and attributes.
+    - With `download_reports.EXECUTOR_ID`, an agent reports the progress of its downloads.
 
     Raises AbortedError if the master has removed this framework, and RefusedError if the master refuses the
     subscription.
@@ -53,6 +54,8 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
                 marathon.handle_offers(offers)
             case Event.Update(status=status):
                 marathon.handle_status(status)
+            case Event.Message(executor_id=download_reports.EXECUTOR_ID, data=data):
+                marathon.downloads.receive(download_reports.decode_reports(data))
             case Event.Message(agent_id=agent_id, executor_id=needed_images.EXECUTOR_ID, data=data):
                 if answer := await images.answer(data):
                     # If the master refuses this message, no harm is done: an agent that gets no answer keeps its

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from mesosctl.runtime import agent_news, needed_images
+from mesosctl.runtime import agent_news, download_reports, needed_images
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.runtime.protocol.basics import Credential, FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -54,6 +54,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """
     launch_timeout: float = 300.0
     """How long a task may be staging before it is killed (`--task_launch_timeout`)."""
+    is_launch_timeout_explicit: bool = False
+    """Whether the operator has set `launch_timeout`. Only then does it include the time for downloads."""
     confirm_timeout: float = 300.0
     """How long Marathon waits for the master to confirm a launch (`--task_launch_confirm_timeout`)."""
     reconcile_first: float = 15.0
@@ -116,6 +118,7 @@ def make_core_options(flags: MarathonFlags) -> Options:
         decline_seconds=flags.decline_offer_duration / 1000,
         revive_seconds=None if revive_interval is None else revive_interval / 1000,
         launch_timeout=flags.task_launch_timeout / 1000,
+        is_launch_timeout_explicit="task_launch_timeout" in flags.given,
         confirm_timeout=flags.task_launch_confirm_timeout / 1000,
         reconcile_first=flags.reconciliation_initial_delay / 1000,
         reconcile_interval=flags.reconciliation_interval / 1000,
@@ -175,9 +178,9 @@ def make_framework_info(flags: MarathonFlags, own_address: str, framework_id: st
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own_address}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),
-        # With these labels, Marathon asks to receive two kinds of framework messages. In one, an agent asks which
-        # Docker images are still needed. In the other, the master reports an agent's host name, zone and attributes.
-        labels=Labels((needed_images.LABEL, agent_news.LABEL)),
+        # With these labels, Marathon asks to receive three kinds of framework messages: an agent's question which
+        # Docker images are still needed, the master's news of an agent, and an agent's reports of its downloads.
+        labels=Labels((needed_images.LABEL, agent_news.LABEL, download_reports.LABEL)),
     )
 
 

@@ -24,28 +24,26 @@ import msgspec
 from mesosctl.runtime.agent.container_proxy import read_container_proxy
 from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Json, compute_allocated_resources
 from mesosctl.runtime.agent.containerizer.docker_user import choose_unprivileged_user
-from mesosctl.runtime.agent.containerizer.login import find_login, find_task_login
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
 from mesosctl.runtime.agent.containerizer.open_files import choose_open_files_limit
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.docker_garbage import DockerGarbage
+from mesosctl.runtime.agent.downloads import Downloads
 from mesosctl.runtime.agent.engine_watch import EngineWatch
 from mesosctl.runtime.agent.environment import parse_configured_variables
-from mesosctl.runtime.agent.foreign_images import ForeignImages
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
-from mesosctl.runtime.agent.private_images import PrivateImages
+from mesosctl.runtime.agent.image_pulls import ImagePulls
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
-from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
 from mesosctl.runtime.agent.volume_owner import give_volumes
 from mesosctl.runtime.agent.volumes import make_volume_binds, volume_paths
 from mesosctl.runtime.background import keep_running, skip_on_failure, start_one_off
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.container_info import docker_image, runs_in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.container_rights import find_preferred_user
-from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo, ImageSummary
+from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo
 from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import (
     LABEL_AGENT,
@@ -70,7 +68,6 @@ from mesosctl.runtime.protocol.codec import encode
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.resources import Resources
-from mesosctl.runtime.timings import Timings
 
 log = logging.getLogger(__name__)
 
@@ -79,8 +76,6 @@ _CLEAN_UP_TRIES = 10
 _CLEAN_UP_SECONDS = 0.5
 """The pause after each of those tries."""
 _RETRY_SECONDS = 1.0
-_PULL_TRIES = 3
-"""How many times a pull is tried if the disk has no room for the image. More space is freed before each retry."""
 _CLOSE_SECONDS = 5.0
 _INFO_SECONDS = 60.0
 """How long the engine's `info` is cached. Asking is slow, because the engine runs several programs to answer."""
@@ -98,13 +93,13 @@ class DockerContainerizer:
         clock: Clock,
         executors: Callable[[], Iterable[ExecutorRecord]],
         make_room: Callable[[Path], Awaitable[bool]],
+        downloads: Downloads,
     ) -> None:
         """Create the client of the engine, and the helpers that watch the engine and prune its images.
 
         `fork_server` starts the executor processes. `executors` returns the agent's current executors. `make_room`
         tries to free space on the disk that holds a path, and returns whether it has freed any.
         """
-        self._make_room = make_room
         self._executors = executors
         self._flags = flags
         self._fork_server = fork_server
@@ -128,11 +123,9 @@ class DockerContainerizer:
         self._configured_variables = parse_configured_variables(flags.executor_environment_variables)
 
         self._updating = asyncio.Lock()
-        self._pull_timings = Timings()
-        # Limits how many images each app or framework can pull at the same time.
-        self._pull_slots = Shares(PULLS)
-        self._private_images = PrivateImages(flags.work_dir) if flags.private_images else None
-        self._foreign_images = ForeignImages(flags.work_dir)
+        self._pulls = ImagePulls(
+            flags, self.engine, self.images, downloads, self._engine_info, lambda: make_room(self.garbage.image_store)
+        )
 
         self._pending: set[asyncio.Task[None]] = set()
         """Calls to the engine that are running in the background."""
@@ -181,7 +174,7 @@ class DockerContainerizer:
 
             docker = get_docker_info(container)
             async with self.images.use_image(docker.image, executor.info.framework_id):
-                await self._ensure_image(docker, executor)
+                await self._pulls.ensure_image(docker, executor)
 
             if container.type is ContainerInfo.Type.MESOS:
                 settings = await self._with_mesos_defaults(settings, docker.image, executor.user)
@@ -341,98 +334,6 @@ class DockerContainerizer:
             self._info_until = self._clock.monotonic() + _INFO_SECONDS
         return self._info
 
-    async def _ensure_image(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
-        """Pull the image, unless it is cached and this task may use the cached copy.
-
-        With `force_pull_image`, the image is always pulled.
-        """
-        # The owner is the task's Marathon app, or else its framework.
-        owner = owner_of(executor)
-        if not docker.force_pull_image and (cached := await self._find_cached_image(docker.image, owner)):
-            if self._foreign_images.should_pull_again(docker.image, cached, await self._engine_info()):
-                await self._pull_again(docker, executor, cached)
-            return
-
-        async with self._pull_slots.take_slot(owner):
-            # Another task of the same owner may have pulled the image while this task waited for a slot.
-            if docker.force_pull_image or not await self._find_cached_image(docker.image, owner):
-                await self._pull(docker, executor)
-
-    async def _pull_again(
-        self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord, cached: ImageSummary
-    ) -> None:
-        """Try to replace a cached image that has failed because it is for another processor."""
-        try:
-            async with self._pull_slots.take_slot(owner_of(executor)):
-                await self._pull(docker, executor)
-        except LaunchError as error:
-            # The cached image is still worth a try, because the host may have got an emulator since.
-            log.warning("%s", error)
-        finally:
-            self._foreign_images.failed.discard(cached.id)
-
-    async def _find_cached_image(self, image_name: str, owner: str) -> ImageSummary | None:
-        """Return an image if the engine has it and the tasks of `owner` may use it.
-
-        With `--private_images`, an image that a task has pulled with its own credentials is private to the task's
-        Marathon group.
-        """
-        image = await self.engine.inspect_image(image_name)
-        if image and self._private_images and not self._private_images.may_use(image.id, owner):
-            return None
-        return image
-
-    async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
-        """Pull an image with the right registry credentials, and record the pull. Raises LaunchError if it fails.
-
-        With `--private_images`, an image that was pulled with the task's own credentials is recorded as private to the
-        task's Marathon group.
-        """
-        mesos_image = docker_image(executor.info.container)
-        has_own_credentials = find_task_login(docker.image, executor.directory, mesos_image) is not None
-        credentials = await asyncio.to_thread(
-            find_login, docker.image, executor.directory, self._flags.docker_config, mesos_image
-        )
-
-        with open_output(executor.directory, "stderr", executor.user) as stderr:
-            stderr.write(f"Pulling image '{docker.image}'\n".encode())
-        cached_ids: set[str] = set()
-        if self._private_images and has_own_credentials:
-            cached_ids = {image.id for image in await self.engine.list_images()}
-
-        began = self._clock.monotonic()
-        try:
-            async with self.images.record_pull(docker.image):
-                await self._pull_with_retries(docker.image, credentials)
-        except EngineError as error:
-            raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
-        self._pull_timings.add(self._clock.monotonic() - began)
-
-        if (image := await self.engine.inspect_image(docker.image)) is None:
-            return
-        self._foreign_images.record_pull(docker.image, image)
-        if self._private_images:
-            if has_own_credentials:
-                self._private_images.record_private_pull(
-                    image.id, owner_of(executor), was_cached=image.id in cached_ids
-                )
-            else:
-                self._private_images.record_public_pull(image.id)
-
-    async def _pull_with_retries(self, image: str, credentials: Mapping[str, str] | None) -> None:
-        """Pull an image. If the disk runs full, free some space and try again. Raises EngineError.
-
-        The disk can run full because an image may be larger than the space that the garbage collector keeps free.
-        """
-        for tries_left in reversed(range(_PULL_TRIES)):
-            try:
-                await self.engine.pull(image, credentials)
-                return
-            except EngineError as error:
-                may_retry = error.is_lack_of_space and tries_left > 0
-                if not may_retry or not await self._make_room(self.garbage.image_store):
-                    raise
-
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # a command executor has only one task, so its resources never change
             self._run_in_background(
@@ -491,7 +392,7 @@ class DockerContainerizer:
                 raise EngineAway("Docker is down")
             details = await self._kill_container(name)
             if details and (image := await find_unrunnable_image(self.engine, details)):
-                self._foreign_images.failed.add(image.id)
+                self._pulls.foreign_images.failed.add(image.id)
         except EngineAway as error:
             log.warning("The container %s will be stopped when the engine responds: %s", name, error)
             if not self._leftovers:  # otherwise a retry is already waiting
@@ -595,7 +496,7 @@ class DockerContainerizer:
         return None
 
     def metrics(self) -> dict[str, float]:
-        return dict(self._pull_timings.metrics("containerizer/docker/image_pull_ms"))
+        return dict(self._pulls.timings.metrics("containerizer/docker/image_pull_ms"))
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         try:

@@ -19,6 +19,7 @@ from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
 from mesosctl.runtime.marathon.core.crashes import Crashes, describe_crash_cause, describe_crash_kind
 from mesosctl.runtime.marathon.core.deployments import AppTurn
+from mesosctl.runtime.marathon.core.downloads import describe_downloads
 from mesosctl.runtime.marathon.core.fallbacks import is_fallback
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -183,6 +184,7 @@ class Diagnoser:
             urls=urls,
             absent_hosts=tuple(sorted({instance.agent.host for instance in absent if instance.agent})),
             replaced=self._list_replaced(app, instances),
+            downloads=self._launcher.downloads.list_progress(active),
         )
 
         # A symptom is something that is wrong with the app, together with how long it has lasted.
@@ -268,6 +270,9 @@ class Diagnoser:
 
         `pending` are the new instances that have a task but are not ready yet.
         """
+        if downloads := self._launcher.downloads.list_progress(pending):
+            return _DeploymentWait(WaitsFor.LAUNCH, describe_downloads(downloads))
+
         running = [instance for instance in pending if instance.condition is Condition.RUNNING]
         if not_yet_healthy := [
             instance for instance in running if app.has_health_checks and not self._health.healthy(instance)

@@ -338,6 +338,7 @@ class InstanceLifecycle:
         `seconds_observable(instance)` returns the seconds since Marathon became able to receive the instance's status
         updates.
         """
+        downloads = self._launcher.downloads
         for instance in self._instances.all():
             if instance.task is None:
                 continue
@@ -345,13 +346,19 @@ class InstanceLifecycle:
             # Count only the time in which updates could arrive. Suppose that a task was starting when the master or
             # Marathon went down. It may have been running ever since, and must not be killed.
             waited = min(self._instances.age(instance.task), seconds_observable(instance))
-            if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
+            condition = instance.condition
+            if condition is Condition.PROVISIONED and downloads.is_reported(instance.task.id):
+                condition = Condition.STAGING
+
+            if condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
                 # The call that accepted the offer may have been lost. If the task starts after all, it no longer
                 # belongs to an instance, and is killed.
                 self._handle_tasks_ended(instance, Condition.DROPPED, lambda: None)
-            elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
+            elif condition in _NOT_RUNNING_YET and downloads.is_launch_overdue(
+                (task.id for task in instance.tasks), waited
+            ):
                 # This task exists and holds resources. So kill it, and launch the next task only when it has ended.
-                message = f"not running after {self._options.launch_timeout:g} s"
+                message = downloads.describe_overdue_launch(instance.task.id)
                 self._crashes.record_crash(instance, CrashKind.NOT_LAUNCHED, message)
                 self.kills.kill(instance)
 

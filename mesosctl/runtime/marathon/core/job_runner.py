@@ -27,6 +27,7 @@ from msgspec.structs import replace
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import job_runs, timetable
 from mesosctl.runtime.marathon.core.conditions import condition_of
+from mesosctl.runtime.marathon.core.downloads import Downloads
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.job_structs import (
     JobChange,
@@ -139,6 +140,7 @@ class JobRunner:
         matcher: Matcher,
         secrets: SecretStore,
         want_offers: Callable[[], None],
+        downloads: Downloads,
     ) -> None:
         self._options = options
         self._clock = clock
@@ -147,6 +149,7 @@ class JobRunner:
         self._matcher = matcher
         self._secrets = secrets
         self._want_offers = want_offers
+        self._downloads = downloads
         self._entries: dict[str, _JobEntry] = {}
         self._waiting: TurnQueue[str] = TurnQueue()
         """The ids of the runs that want an offer now. The queue serves the jobs in rotation."""
@@ -542,8 +545,8 @@ class JobRunner:
             # Count only the time in which updates could arrive. Suppose that a task was starting when the master or
             # Marathon went down. It may have been running ever since.
             waited = 0.0 if watch.observable_since is None else now - watch.observable_since
-            if waited > self._options.launch_timeout:
-                self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
+            if self._downloads.is_launch_overdue([task.id], waited):
+                self.stop(entry.job.id, run, self._downloads.describe_overdue_launch(task.id))
 
     def _enqueue_if_ready(self, entry: _JobEntry, run: Run) -> None:
         """Queue the run for an offer, if its backoff is over and the secrets that it needs are available."""

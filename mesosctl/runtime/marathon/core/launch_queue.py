@@ -44,6 +44,7 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock, each_in_turn
 from mesosctl.runtime.marathon.core.backoff import LaunchDelays
+from mesosctl.runtime.marathon.core.downloads import Downloads
 from mesosctl.runtime.marathon.core.early_checks import ask_for_early_check
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -191,7 +192,8 @@ class Launcher:
         self._lacking_secrets: set[str] = set()
         """The ids of the apps that could not use an offer because a secret was unavailable."""
         self.matcher = Matcher(options, random)
-        self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers)
+        self.downloads = Downloads(options, clock)
+        self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers, self.downloads)
         self.faults = Faults(clock)
         """Catches the exceptions of each app, so that a broken app does not affect the other apps."""
         self.resizer = Resizer(options, clock, instances, definition, random, self.faults, self._want_offers)

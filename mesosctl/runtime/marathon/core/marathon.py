@@ -160,6 +160,7 @@ class Marathon:
             options, clock, effects, self._instances, self._choose_definition, self._random, self.secrets
         )
         self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
+        self.downloads = self._launcher.downloads
         self.secrets.list_other_specs = lambda: self.jobs.apps
 
         self._replaced = ReplacedTasks(clock, effects)
@@ -927,6 +928,7 @@ class Marathon:
         """Handle overdue launches, drop expired records of replaced tasks, and ask about unreachable tasks."""
         self._lifecycle.check_overdue(self.agents.seconds_observable)
         self._replaced.drop_expired()
+        self.downloads.drop_expired()
         self._ask_master_about(self._list_lost_instances())
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:

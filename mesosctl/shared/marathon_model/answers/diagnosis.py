@@ -216,6 +216,18 @@ class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """Whether the task no longer gets requests, and will be killed if its agent returns."""
 
 
+class DownloadProgress(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The download of an image or of files, for which a starting instance waits."""
+
+    host: str = ""
+    subject: str = ""
+    """What is being downloaded, such as `image nginx:1.28`."""
+    state: str = ""
+    """How far the download has got, as text for users."""
+    work_bytes: int = 0
+    """The bytes that have been received, plus those that have been unpacked."""
+
+
 class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """The status of one app or pod, with the cause and the details of any problems.
 
@@ -248,6 +260,8 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """Agents that have not reconnected since a new master was elected. The state of their tasks may be out of date."""
     replaced: tuple[ReplacedTask, ...] = ()
     """Unreachable tasks that no longer count towards the app's instances. It is empty if Marathon is older than 0.7."""
+    downloads: tuple[DownloadProgress, ...] = ()
+    """The downloads in progress, the slowest first. It is empty up to Marathon 0.7."""
 
     @property
     def hosts(self) -> tuple[str, ...]:
