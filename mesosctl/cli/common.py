@@ -8,7 +8,7 @@ hosts over SSH.
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
@@ -136,6 +136,22 @@ accept_downgrade_option = click.option(
     help="Install this mesosctl's version of Mesos and Marathon although the cluster runs a newer one.",
 )
 diff_option = click.option("--diff", is_flag=True, help="Show changes to files as diffs.")
+
+
+def _parse_variables(ctx: click.Context, param: click.Parameter, arguments: tuple[str, ...]) -> Mapping[str, str]:
+    from mesosctl.definitions.variables import parse_variables
+
+    return {} if ctx.resilient_parsing else parse_variables(arguments)
+
+
+var_option = click.option(
+    "--var",
+    "file_variables",
+    metavar="NAME=VALUE",
+    multiple=True,
+    callback=_parse_variables,
+    help="Replace ${var.NAME} in the values of the definitions with VALUE. Repeatable.",
+)
 dry_run_option = click.option(
     "-n", "--dry-run", is_flag=True, help="Only show what would change. Exit with 2 if anything would."
 )

@@ -16,13 +16,17 @@ from collections.abc import Sequence
 from typing import Any
 
 from mesosctl.definitions.added_fields import ADDED_FIELDS
-from mesosctl.definitions.files import assign_id, read
+from mesosctl.definitions.files import Definition, assign_id, read
+from mesosctl.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError
 
 Json = dict[str, Any]
 
 STRING_MAP_FIELDS = ("env", "environment", "labels")
 """The fields that map names to strings. Their keys may contain dots."""
+_VARIABLE_FIELDS = ("env", "environment")
+_SECRET_REFERENCE = re.compile(r"""\s*\{\s*(["']?)secret\1\s*:\s*(["']?)(?P<key>[^\s"',{}]+)\2\s*\}\s*""")
+"""Matches `{"secret": "key"}`, also as YAML, or as it arrives if a shell has removed the quotes."""
 _POD_PATHS = {"instances": ["scaling", "instances"], "env": ["environment"]}
 """Maps some fields of an app to the path at which a pod has the same setting."""
 _KEY_PATTERN = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
@@ -34,26 +38,30 @@ def is_assignment(word: str) -> bool:
     return bool(_parse_assignment(word))
 
 
-def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) -> Json:
-    """Apply a definition file and assignments to an app, and return the top-level fields that they set.
+def read_app_file(file: str, app_id: str, variables: Variables = NO_VARIABLES) -> Definition:
+    """Return the definition in a file. Raises UsageError if the file defines anything other than this app."""
+    definitions = read(file, variables)
+    if len(definitions) != 1 or assign_id(definitions[0], app_id).kind != "app":
+        raise UsageError("does not contain exactly one app", where=file)
+    id_in_file = definitions[0].body.get("id")
+    if isinstance(id_in_file, str) and "/" + id_in_file.strip("/") != app_id:
+        raise UsageError(f"defines /{id_in_file.strip('/')}, not {app_id}", where=file)
+    return definitions[0]
+
+
+def collect_changed_fields(app: Json, from_file: Definition | None, words: Sequence[str]) -> Json:
+    """Apply a definition from a file and assignments to an app, and return the top-level fields that they set.
 
     `app` is the current definition of an app or a pod, and is not modified. `words` are the assignments, as
     command-line arguments. The file is applied first. Each returned field has its complete new value, even if only a
     part of the field changes. A field that an assignment removes has the value None.
 
-    Raises UsageError if an assignment is invalid, or if the file defines anything other than this app.
+    Raises UsageError if an assignment is invalid.
     """
-    changes: Json = {}
-    if file is not None:
-        definitions = read(file)
-        if len(definitions) != 1 or assign_id(definitions[0], str(app["id"])).kind != "app":
-            raise UsageError("does not contain exactly one app", where=file)
-        id_in_file = definitions[0].body.get("id")
-        if isinstance(id_in_file, str) and "/" + id_in_file.strip("/") != app["id"]:
-            raise UsageError(f"defines /{id_in_file.strip('/')}, not {app['id']}", where=file)
-        file_fields = definitions[0].body.items()
-        changes = {name: value for name, value in file_fields if name not in ADDED_FIELDS and value is not None}
+    file_fields = from_file.body.items() if from_file else ()
+    changes = {name: value for name, value in file_fields if name not in ADDED_FIELDS and value is not None}
 
+    paths = []
     for word in words:
         key, value = _parse_assignment(word) or ("", None)
         path = _split_key(key)
@@ -67,7 +75,27 @@ def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) ->
         if top_field not in changes:
             changes[top_field] = copy.deepcopy(app.get(top_field))
         _set_at_path(changes, path, _parse_value(path, value), key)
+        paths.append(path)
+
+    # This comes last, because a later assignment may declare the secret.
+    for field, *names in paths:
+        if field in _VARIABLE_FIELDS and names:
+            _resolve_dotted_reference(changes[field], names[0], app.get(field) or {}, {**app, **changes}.get("secrets"))
     return changes
+
+
+def _resolve_dotted_reference(variables: Json | None, name: str, stored: Json, secrets: object) -> None:
+    """Turn a new variable such as `PASSWORD.secret` into the reference `PASSWORD: {secret: …}`, if that was meant.
+
+    A variable's name may also end like that, as in `jwt.secret`. Such a name is in lower case, and its value is not the
+    key of one of the app's `secrets`.
+    """
+    owner = name.removesuffix(".secret")
+    if not variables or owner == name or name in stored or not isinstance(variables.get(name), str):
+        return
+    is_declared = isinstance(secrets, dict) and variables[name] in secrets
+    if is_declared or owner.isupper() or isinstance(stored.get(owner), dict):
+        variables[owner] = {"secret": variables.pop(name)}
 
 
 def with_port(app: Json, port: int) -> Json:
@@ -107,8 +135,12 @@ def _split_key(key: str) -> list[str]:
 def _parse_value(path: Sequence[str], text: str | None) -> Any:
     """Parse an assignment's value as JSON if possible, and otherwise return it as a string.
 
-    The value of an environment variable or a label always stays a string.
+    The value of an environment variable or a label stays a string, unless it is a variable's reference to a secret.
     """
+    is_variable = len(path) > 1 and path[-2] in _VARIABLE_FIELDS
+    if is_variable and (reference := _SECRET_REFERENCE.fullmatch(text or "")):
+        return {"secret": reference["key"]}
+
     is_variable_or_label = len(path) > 1 and path[-2] in STRING_MAP_FIELDS
     if text is None or is_variable_or_label:
         return text

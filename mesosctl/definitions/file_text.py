@@ -12,9 +12,11 @@ from __future__ import annotations
 
 import re
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any
 
-from mesosctl.definitions.documents import parse_documents, warn_about_repeated_keys
+from mesosctl.definitions.documents import DefinitionText, parse_text
+from mesosctl.definitions.limits import check_limits
+from mesosctl.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError
 from mesosctl.support.text import decode_text, find_invisible_characters, normalize_invisible_characters
 
@@ -23,23 +25,21 @@ _MAX_WARNINGS = 10
 _LINE_END = re.compile(r"\r\n?|\n")
 
 
-class DefinitionText(NamedTuple):
-    """The parsed JSON or YAML documents of a file, and the warnings about its text."""
-
-    documents: list[Any]
-    warnings: tuple[str, ...] = ()
-
-
-def parse_file_content(data: bytes, name: str) -> DefinitionText:
+def parse_file_content(data: bytes, name: str, variables: Variables = NO_VARIABLES) -> DefinitionText:
     """Parse the bytes of a file, and return its documents with warnings. `name` is the file's name in messages.
 
     An invisible character is an error if it changes how the file is parsed. Inside a string value, such a character may
     be intended, and causes only a warning. Raises UsageError with the position of an error.
     """
     text = _decode_text(data, name)
+    if text.isascii():
+        return parse_text(text, name, variables)
+
+    # The search for invisible characters is too slow for an oversized text.
+    check_limits(text, name)
     invisible = list(islice(find_invisible_characters(_LINE_END.split(text)), _MAX_WARNINGS))
     if not invisible:
-        return DefinitionText(parse_documents(text, name), tuple(warn_about_repeated_keys(text, name)))
+        return parse_text(text, name, variables)
 
     # Prepare one error for all invisible characters. The error has the position of the first character, and lists the
     # other characters on further lines.
@@ -49,19 +49,19 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     invisible_error = UsageError("\n".join([problem, *other_problems]), where=where)
 
     try:
-        parsed = parse_documents(text, name)
+        parsed = parse_text(text, name, variables)
     except UsageError:
         # Parse again without the invisible characters. If that fails too, the file has a real syntax error, and this
         # call raises it. Otherwise the invisible characters were the cause.
-        parse_documents(normalize_invisible_characters(text), name)
+        parse_text(normalize_invisible_characters(text), name, variables)
         raise invisible_error from None
 
-    if _looks_different(parsed, text, name):
+    if _looks_different(parsed.documents, text, name, variables):
         raise invisible_error
-    return DefinitionText(parsed, (f"{where}: {problem}", *other_problems, *warn_about_repeated_keys(text, name)))
+    return DefinitionText(parsed.documents, (f"{where}: {problem}", *other_problems, *parsed.warnings))
 
 
-def _looks_different(parsed: list[Any], text: str, name: str) -> bool:
+def _looks_different(parsed: list[Any], text: str, name: str, variables: Variables) -> bool:
     """Return whether the invisible characters have changed any keys, types or words in the `parsed` documents.
 
     To find out, `text` is parsed again without those characters. If that second parse fails, there is nothing to
@@ -69,7 +69,7 @@ def _looks_different(parsed: list[Any], text: str, name: str) -> bool:
     """
     try:
         return _normalize_appearance(parsed) != _normalize_appearance(
-            parse_documents(normalize_invisible_characters(text), name)
+            parse_text(normalize_invisible_characters(text), name, variables).documents
         )
     except UsageError:
         return False

@@ -15,20 +15,24 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
 from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.definitions.file_text import parse_file_content
+from mesosctl.definitions.folders import list_files
 from mesosctl.definitions.foreign import refuse_foreign
+from mesosctl.definitions.limits import check_size
+from mesosctl.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError
+from mesosctl.settings.yaml_parser import MAX_SIZE
 
 Json = dict[str, Any]
 Kind = Literal["app", "pod", "group"]
 STDIN = "-"
 ROOT = "/"
-SUFFIXES = (".json", ".yaml", ".yml")
 GROUP_CONTENT_FIELDS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 """The fields in which a group lists its contents, and the kind of definition that each holds."""
 
@@ -102,21 +106,37 @@ def load(sources: Iterable[str]) -> list[Definition]:
     return [with_own_id(definition) for source in sources for definition in read(source)]
 
 
-def read(source: str) -> list[Definition]:
+def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES, *, prunes: bool = False) -> list[Definition]:
+    """Return the definitions in these files and folders, as `read` does. Each file is read once.
+
+    With `prunes`, whatever is missing from the result will be destroyed. A link in a folder that cannot be followed is
+    then an error instead of a warning.
+    """
+    listing = list_files(sources)
+    if prunes and listing.skipped:
+        link, reason = listing.skipped[0]
+        raise UsageError(
+            f"{reason}, so --prune could destroy apps that it defines", where=link, fix="correct or remove it"
+        )
+
+    warnings = tuple(f"{link}: {reason}, and is skipped" for link, reason in listing.skipped)
+    definitions = [definition for file in listing.files for definition in read(file, variables)]
+    return [replace(first, warnings=(*warnings, *first.warnings)) for first in definitions[:1]] + definitions[1:]
+
+
+def read(source: str, variables: Variables = NO_VARIABLES) -> list[Definition]:
     """Return the definitions in a file, or on standard input if `source` is `-`.
 
-    Ids are not checked or completed yet. Raises UsageError with the position of an error.
+    `variables` are the values of `--var`. Ids are not checked or completed yet. Raises UsageError with the position of
+    an error.
     """
     name = "standard input" if source == STDIN else source
-    try:
-        data = sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes()
-    except OSError as error:
-        raise UsageError(f"cannot be read: {error.strerror}", where=name) from None
-
-    content = parse_file_content(data, name)
+    content = parse_file_content(_read_bytes(source, name), name, variables)
     bodies: list[Json] = []
     for document in content.documents:
         listed = document if isinstance(document, list) else [document]
+        for body in listed:
+            _check_group_contents(body, name)
         for body in _extract_exported_definitions(document) or listed:
             if not isinstance(body, dict):
                 raise UsageError(
@@ -129,6 +149,33 @@ def read(source: str) -> list[Definition]:
     if not bodies:
         raise UsageError("defines nothing", where=name)
     return [Definition(name, body, content.warnings) for body in bodies]
+
+
+def _read_bytes(source: str, name: str) -> bytes:
+    try:
+        with nullcontext(sys.stdin.buffer) if source == STDIN else Path(source).open("rb") as file:
+            data = file.read(MAX_SIZE + 1)
+    except OSError as error:
+        raise UsageError(f"cannot be read: {error.strerror}", where=name) from None
+    check_size(data, name)
+    return data
+
+
+def _check_group_contents(body: object, name: str) -> None:
+    """Raise UsageError if a group lists something other than definitions.
+
+    Such an item would be left out of the group's members, and `--prune` would destroy the app that it stands for.
+    """
+    if not isinstance(body, dict) or "containers" in body:
+        return
+    for field in GROUP_CONTENT_FIELDS:
+        members = body.get(field) or []
+        if not isinstance(members, list) or not all(isinstance(member, dict | None) for member in members):
+            owner = f" of {body['id']}" if "id" in body else ""
+            fix = f"write each as an item with its fields, as in `{field}: [{{id: web, …}}]`"
+            raise UsageError(f"`{field}`{owner} is not a list of definitions", where=name, fix=fix)
+    for group in body.get("groups") or []:
+        _check_group_contents(group, name)
 
 
 def file_warnings(definitions: Iterable[Definition]) -> tuple[str, ...]:
@@ -201,24 +248,6 @@ def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
     for name, member_kind in GROUP_CONTENT_FIELDS.items():
         for member in _filter_objects(body.get(name)):
             yield from _flatten_members(member, member_kind, id)
-
-
-def expand_folders(sources: Sequence[str]) -> Iterator[str]:
-    """Yield the sources, with each folder replaced by the JSON and YAML files below it. Hidden files are skipped.
-
-    Raises UsageError for a folder without such files.
-    """
-    for source in sources:
-        folder = Path(source)
-        if not folder.is_dir():
-            yield source
-            continue
-
-        files = (path for path in sorted(folder.rglob("*")) if path.suffix in SUFFIXES and not path.is_dir())
-        visible = [path for path in files if not any(part.startswith(".") for part in path.relative_to(folder).parts)]
-        if not visible:
-            raise UsageError(f"contains no file that ends with {', '.join(SUFFIXES)}", where=source)
-        yield from map(str, visible)
 
 
 def _strip_added_fields(body: Json, kind: Kind) -> Json:

@@ -24,11 +24,10 @@ from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, RawProblem, SettingsReader
-from mesosctl.settings.yaml_parser import parse_yaml
+from mesosctl.settings.yaml_parser import MAX_SIZE, parse_yaml
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import find_invisible_characters, normalize_invisible_characters
 
-MAX_SIZE = 16 * 1024 * 1024
 MAX_INVISIBLE_REPORTS = 10
 """How many lines with invisible characters are reported. A pasted inventory may have them in every line."""
 

@@ -85,7 +85,7 @@ class Source:
         # 1.
         visible_length = self._hidden.get(line, len(text) + 1) - 1
         visible_text = text[:visible_length] + (_MASK if visible_length < len(text) else "")
-        source, caret = _mask_secrets(visible_text, caret=column - 1)
+        source, caret = mask_secrets_in_line(visible_text, caret=column - 1)
         return InventoryProblem(
             severity=unplaced.severity,
             file=self.path,
@@ -105,7 +105,7 @@ def _find_end_mark(before: str) -> Mark:
     return Mark(len(lines), len(lines[-1]) + 1)
 
 
-def _mask_secrets(line: str, caret: int) -> tuple[str, int]:
+def mask_secrets_in_line(line: str, caret: int) -> tuple[str, int]:
     """Return the line with everything masked that may be a secret, and the new value of `caret`.
 
     `caret` is the index of the character that the error points to. Masking changes the line's length, so the index is

@@ -1,4 +1,4 @@
-"""The nodes of a parsed YAML document, as `yaml_parser` creates them for an inventory.
+"""The nodes of a parsed YAML document, as `yaml_parser` creates them for an inventory or a definition.
 
 Each node's `mark` is the position where the node begins, so that an error message can point at the node. Scalars are
 kept as text. They are interpreted later, according to the declared type of their key (see `kinds.py`).
@@ -26,6 +26,8 @@ class Scalar:
     text: str
     plain: bool
     """Whether the scalar is written without quotes."""
+    tag: str | None = None
+    """The scalar's YAML tag in its long form, if it has one."""
 
     @property
     def null(self) -> bool:
@@ -45,6 +47,8 @@ class Mapping:
     """Maps the text of each key to the key's node and the value's node."""
     is_flow: bool = False
     """Whether the mapping is written in braces."""
+    written: list[tuple[Scalar, Node]] = field(default_factory=list)
+    """The keys and values in the order of the text. Unlike `entries`, this has repeated keys and `<<` itself."""
 
 
 Node = Scalar | Sequence | Mapping

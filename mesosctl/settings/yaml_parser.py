@@ -1,9 +1,11 @@
-"""Parses the YAML of an inventory into a tree of nodes that record their line and column, for error messages and edits.
+"""Parses YAML into a tree of nodes that record their line and column, for error messages and edits.
 
 The tree is built directly from libyaml's events, so that this module can limit the nesting, and can detect duplicate
 keys and bad aliases. An alias becomes the node that it refers to, and an alias inside its own anchor is an error. Merge
 keys (`<<`) are applied, and tags are refused. Scalars stay text, and are interpreted later according to the type of
 their key.
+
+These are the rules for an inventory. Files with definitions of apps are read by a subclass of `TreeBuilder`.
 """
 
 from __future__ import annotations
@@ -17,6 +19,8 @@ import yaml
 
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 
+MAX_SIZE = 16 * 1024 * 1024
+"""The size of the largest file that is read, in bytes."""
 MAX_DEPTH = 40
 MAX_MERGED = 1_000_000
 """The largest total number of entries that the merge keys (`<<`) of a document may copy."""
@@ -30,6 +34,7 @@ _SYNTAX_MESSAGES = {
     "did not find expected ',' or ']'": "a list that is not closed with `]`",
     "did not find expected ',' or '}'": "a mapping that is not closed with `}`",
     "found unexpected ':'": "unexpected `:`; quote a value that ends with one",
+    "did not find expected alphabetic or numeric character": "unexpected `*` or `&`; quote a value that has one",
     "found unexpected end of stream": "a quote that is not closed",
 }
 """Clearer wordings for libyaml's syntax errors."""
@@ -44,15 +49,13 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
 
     Return None if the text is empty, or after a fatal error such as a syntax error.
     """
-    builder = _Builder(complain)
+    builder = TreeBuilder(complain)
     loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)
     try:
         while builder.can_continue and loader.check_event():
             builder.feed(loader.get_event())
     except yaml.MarkedYAMLError as error:
-        mark = error.problem_mark or error.context_mark
-        place = _convert_mark(mark) if mark else Mark(1, 1)
-        complain(place, _describe_syntax_error(error, text))
+        complain(locate_syntax_error(error), describe_syntax_error(error, text))
         return None
     finally:
         loader.dispose()
@@ -66,7 +69,7 @@ def find_end_of_flow_entry(text: str, key_position: Mark) -> Mark:
     """
     end, depth = key_position, 0
     for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
-        if _convert_mark(token.start_mark) < key_position:
+        if convert_mark(token.start_mark) < key_position:
             continue
         # The value ends at the next `,` or `}` that is not inside a nested list or mapping.
         if depth == 0 and isinstance(token, yaml.FlowEntryToken | yaml.FlowMappingEndToken):
@@ -75,16 +78,25 @@ def find_end_of_flow_entry(text: str, key_position: Mark) -> Mark:
             depth += 1
         elif isinstance(token, yaml.FlowMappingEndToken | yaml.FlowSequenceEndToken):
             depth -= 1
-        end = _convert_mark(token.end_mark)
+        end = convert_mark(token.end_mark)
     return end
 
 
-def _convert_mark(mark: Any) -> Mark:
+def is_merge_key(key: Scalar) -> bool:
+    return key.text == "<<" and (key.plain or key.tag == "tag:yaml.org,2002:merge")
+
+
+def convert_mark(mark: Any) -> Mark:
     """Convert a position of libyaml, which counts from 0, to a `Mark`, which counts from 1."""
     return Mark(mark.line + 1, mark.column + 1)
 
 
-def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
+def locate_syntax_error(error: yaml.MarkedYAMLError) -> Mark:
+    mark = error.problem_mark or error.context_mark
+    return convert_mark(mark) if mark else Mark(1, 1)
+
+
+def describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     """Return a message for a syntax error. The faulty line is examined to recognize some common mistakes."""
     problem = error.problem or "not YAML"
     mark = error.problem_mark
@@ -101,7 +113,7 @@ def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     return _SYNTAX_MESSAGES.get(problem, problem)
 
 
-class _Builder:
+class TreeBuilder:
     """Builds the tree of nodes from YAML events, which are passed to `feed` one by one."""
 
     def __init__(self, complain: Complain) -> None:
@@ -116,7 +128,7 @@ class _Builder:
 
     def feed(self, event: Any) -> None:
         """Add what one YAML event describes to the tree."""
-        mark = _convert_mark(event.start_mark)
+        mark = convert_mark(event.start_mark)
         if isinstance(event, yaml.DocumentStartEvent):
             self._begin_document(mark)
         elif isinstance(event, yaml.AliasEvent):
@@ -124,7 +136,7 @@ class _Builder:
         elif isinstance(event, yaml.ScalarEvent):
             self._refuse_tag(event, mark)
             is_plain = not event.style and event.tag is None
-            self._begin_node(event, Scalar(mark, _convert_mark(event.end_mark), event.value, plain=is_plain))
+            self._begin_node(event, Scalar(mark, convert_mark(event.end_mark), event.value, is_plain, event.tag))
         elif isinstance(event, yaml.SequenceStartEvent):
             self._refuse_tag(event, mark)
             self._push(self._begin_node(event, Sequence(mark)), mark)
@@ -199,16 +211,24 @@ class _Builder:
         assert isinstance(frame.node, Mapping)
         if not isinstance(key, Scalar):
             self._complain(key.mark, "a list or mapping as a key")
-        elif key.plain and key.text == "<<":
-            if frame.merges:
-                self._complain(key.mark, "`<<` is given twice; use a list: `<<: [*one, *two]`")
-            frame.merges.append(value)
+            return
+
+        frame.node.written.append((key, value))
+        if is_merge_key(key):
+            self._add_merge(frame.merges, key, value)
         elif key.text in frame.node.entries:
-            first_key, _ = frame.node.entries[key.text]
-            first = first_key.mark
-            self._complain(key.mark, f"the key `{key.text}` is given twice, first in line {first.line}")
+            self._repeat_key(frame.node, key, value)
         else:
             frame.node.entries[key.text] = (key, value)
+
+    def _add_merge(self, merges: list[Node], key: Scalar, value: Node) -> None:
+        if merges:
+            self._complain(key.mark, "`<<` is given twice; use a list: `<<: [*one, *two]`")
+        merges.append(value)
+
+    def _repeat_key(self, mapping: Mapping, key: Scalar, value: Node) -> None:
+        first_key, _ = mapping.entries[key.text]
+        self._complain(key.mark, f"the key `{key.text}` is given twice, first in line {first_key.mark.line}")
 
     def _apply_merges(self, node: Mapping, merges: list[Node]) -> None:
         """Copy the entries of the mappings that `<<` refers to into `node`.

@@ -13,7 +13,7 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.app.options import force_option, release_options, rollback_option
-from mesosctl.cli.common import yes_option
+from mesosctl.cli.common import var_option, yes_option
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
@@ -21,6 +21,7 @@ from mesosctl.cli.output.jobs import ApplyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option, build_findings_document
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, read_definitions_to_apply
@@ -34,6 +35,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 @click.command(short_help="Create or update apps from files, and roll back on failure.")
 @with_output_document("app apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
+@var_option
 @rollback_option
 @click.option(
     "--prune",
@@ -54,6 +56,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 @release_options
 def apply(
     files: tuple[str, ...],
+    file_variables: Variables,
     rollback: bool,
     prune: bool,
     groups: tuple[str, ...],
@@ -81,8 +84,9 @@ def apply(
     Examples:
       mesosctl app apply web.yaml
       mesosctl app apply apps/ --dry-run
+      mesosctl app apply apps/ --var ENV=staging --var TAG=1.10
     """
-    definitions, jobs = read_definitions_to_apply(files)
+    definitions, jobs = read_definitions_to_apply(files, file_variables, prunes=prune)
     operation = ApplyApps(
         definitions=definitions,
         jobs=jobs,

@@ -16,7 +16,7 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.app.options import deployment_options, force_option, release_options, rollback_option, waiting_options
-from mesosctl.cli.common import ignored_yes_option
+from mesosctl.cli.common import ignored_yes_option, var_option
 from mesosctl.cli.connection import complete_id, id_argument
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView
@@ -24,6 +24,7 @@ from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
+from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.instances import AwaitApps, KillInstance, KillPlan
@@ -159,6 +160,7 @@ class KillView(AppsView[KillPlan]):
 @id_argument
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @click.option("--replace", is_flag=True, help="Reset fields that the file omits to their defaults.")
+@var_option
 @accept_mistake_option
 @force_option
 @release_options
@@ -167,6 +169,7 @@ def update(
     id: str,
     changes: tuple[str, ...],
     replace: bool,
+    file_variables: Variables,
     accepted: tuple[str, ...],
     force: bool,
     dry_run: bool,
@@ -179,6 +182,9 @@ def update(
     Give the new values as KEY=VALUE, or in a FILE. KEY is the path of a field, with dots between its parts. VALUE is
     read as JSON if it is valid JSON, and otherwise as text. To remove a field, write its KEY followed by a minus sign.
 
+    The value of a variable or a label is always text, except for a reference to a secret: env.NAME.secret=KEY or
+    'env.NAME={"secret":"KEY"}'.
+
     Fields that FILE omits keep their values, unless you pass --replace.
 
     \b
@@ -189,7 +195,13 @@ def update(
       mesosctl app update web env.MODE=fast env.OLD-
     """
     operation = UpdateApp(
-        name=id, arguments=changes, replaces_definition=replace, options=options, force=force, accepted=accepted
+        name=id,
+        arguments=changes,
+        replaces_definition=replace,
+        file_variables=file_variables,
+        options=options,
+        force=force,
+        accepted=accepted,
     )
     return perform_on_marathon(operation, UpdateView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 

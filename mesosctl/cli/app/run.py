@@ -8,12 +8,13 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.app.options import force_option, release_options
-from mesosctl.cli.common import ignored_yes_option
+from mesosctl.cli.common import ignored_yes_option, var_option
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import echo
+from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome
@@ -52,6 +53,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 @click.option(
     "--env", "variables", metavar="NAME=VALUE", multiple=True, help="Set an environment variable. Repeatable."
 )
+@var_option
 @accept_mistake_option
 @force_option
 @release_options
@@ -66,6 +68,7 @@ def run(
     cpus: float | None,
     mem: float | None,
     variables: tuple[str, ...],
+    file_variables: Variables,
     accepted: tuple[str, ...],
     force: bool,
     dry_run: bool,
@@ -93,7 +96,16 @@ def run(
       mesosctl app run --id worker --cmd 'sleep 3600' --mem 128
     """
     definitions = read_definitions_to_run(
-        files, id=id, instances=instances, cmd=cmd, image=image, port=port, cpus=cpus, mem=mem, variables=variables
+        files,
+        id=id,
+        instances=instances,
+        cmd=cmd,
+        image=image,
+        port=port,
+        cpus=cpus,
+        mem=mem,
+        variables=variables,
+        file_variables=file_variables,
     )
     operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
 

@@ -12,14 +12,15 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import dry_run_option, ignored_yes_option, yes_option
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, var_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
-from mesosctl.definitions.files import expand_folders, read
+from mesosctl.definitions.files import read_all
 from mesosctl.definitions.jobs import as_jobs, job_id
+from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
@@ -28,11 +29,18 @@ from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 @click.command(short_help="Create or update jobs and their schedules from files.")
 @with_output_document("job apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
+@var_option
 @accept_mistake_option
 @dry_run_option
 @connection_options
 @ignored_yes_option
-def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, connection: ClusterConnection) -> ExitCode:
+def apply(
+    files: tuple[str, ...],
+    file_variables: Variables,
+    accepted: tuple[str, ...],
+    dry_run: bool,
+    connection: ClusterConnection,
+) -> ExitCode:
     """Create or update jobs and their schedules from files.
 
     Each FILE is a JSON or YAML file, a directory of such files, or - for standard input. `mesosctl example job` prints
@@ -45,7 +53,7 @@ def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, conn
     Example:
       mesosctl job apply job.yaml
     """
-    definitions = as_jobs(definition for file in expand_folders(files) for definition in read(file))
+    definitions = as_jobs(read_all(files, file_variables))
     return perform_on_marathon(
         ApplyJobs(definitions=definitions, accepted=accepted), ApplyJobsView(), connection, dry_run=dry_run
     )

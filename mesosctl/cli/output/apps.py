@@ -77,8 +77,10 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
     def show_plan(self, plan: AnyPlan, *, dry_run: bool) -> None:
         """Print the planned changes, what they will destroy, and the warnings."""
         # If Marathon refuses the change, nothing will happen, so there is no plan to show. The command's error message
-        # gives the reason.
+        # gives the reason. A warning about a file's text may explain it.
         if plan.verdict.refusals:
+            for text in plan.warnings:
+                echo(f"warning: {text}", escape=True, colour="yellow", err=True)
             return
 
         # Even with --quiet, show the changes in a dry run, and whenever the user will be asked to confirm them.

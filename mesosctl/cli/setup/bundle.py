@@ -16,12 +16,13 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, yes_option
+from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, var_option, yes_option
 from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session, load_and_print_warnings
 from mesosctl.cli.view import View
+from mesosctl.definitions.variables import Variables
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker
@@ -91,6 +92,7 @@ def bundle() -> None:
     multiple=True,
     help="Add the Docker images that the apps, groups or pods in this file use. Repeatable.",
 )
+@var_option
 @dry_run_option
 @yes_option
 def create(
@@ -102,6 +104,7 @@ def create(
     packages: tuple[str, ...],
     images: tuple[str, ...],
     apps: tuple[str, ...],
+    file_variables: Variables,
     dry_run: bool,
     yes: bool,
 ) -> ExitCode:
@@ -131,6 +134,7 @@ def create(
         packages=packages,
         images=images,
         apps=apps,
+        file_variables=file_variables,
         repo_files=repo_files,
         on_progress=progress,
     )

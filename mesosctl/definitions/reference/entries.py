@@ -6,9 +6,9 @@ import textwrap
 from dataclasses import dataclass
 from functools import cache
 
+from mesosctl.definitions.forms import ANY_NAME, Kind, describe_type, get_form, has_free_names, walk_fields
 from mesosctl.definitions.reference.apps import APP_TOPICS, GROUP_TOPICS, OLDER_APP_FIELDS
 from mesosctl.definitions.reference.description import Topic
-from mesosctl.definitions.reference.forms import ANY_NAME, Kind, describe_type, get_form, has_free_names, walk_fields
 from mesosctl.definitions.reference.jobs import JOB_TOPICS
 from mesosctl.definitions.reference.pods import POD_TOPICS
 from mesosctl.shared.marathon_model import field_table

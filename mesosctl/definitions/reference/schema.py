@@ -15,9 +15,9 @@ import yaml
 
 from mesosctl.definitions.documents import STRING_ONLY_FIELDS
 from mesosctl.definitions.files import GROUP_CONTENT_FIELDS
+from mesosctl.definitions.forms import ANY_NAME, Kind, get_form, list_alternatives
 from mesosctl.definitions.reference.apps import OLDER_APP_FIELDS
 from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields
-from mesosctl.definitions.reference.forms import ANY_NAME, Kind, get_form, list_alternatives
 from mesosctl.shared.marathon_model.admission import COMMENT_PREFIXES
 
 Schema = dict[str, Any]
@@ -125,7 +125,7 @@ def _make_alternative_schema(kind: Kind, value_type: types.Type, path: tuple[str
                 "patternErrorMessage": f"Expected one of: {', '.join(map(str, words))}",
                 "examples": list(words),
             }
-        case types.StrType() if STRING_ONLY_FIELDS.intersection(path):
+        case types.StrType() if STRING_ONLY_FIELDS.intersection(path) or path[-1] == "id":
             return {"type": ["string", "number", "boolean"]}
     return {"type": [_JSON_TYPES[type(value_type)]]}
 

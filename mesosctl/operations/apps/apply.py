@@ -16,8 +16,9 @@ from dataclasses import dataclass, replace
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
-from mesosctl.definitions.files import Definition, expand_folders, read, with_own_id
+from mesosctl.definitions.files import Definition, read_all, with_own_id
 from mesosctl.definitions.jobs import split_jobs
+from mesosctl.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import list_differences
@@ -43,12 +44,14 @@ class ApplyPlan(ReleasePlan):
     """
 
 
-def read_definitions_to_apply(files: Sequence[str]) -> tuple[list[Definition], list[Definition]]:
+def read_definitions_to_apply(
+    files: Sequence[str], variables: Variables = NO_VARIABLES, *, prunes: bool = False
+) -> tuple[list[Definition], list[Definition]]:
     """Read files and folders, and return two lists: first the apps, pods and groups, then the jobs.
 
     Raise UsageError if a file is not valid, or a definition has no id.
     """
-    others, jobs = split_jobs(definition for file in expand_folders(files) for definition in read(file))
+    others, jobs = split_jobs(read_all(files, variables, prunes=prunes))
     return list(map(with_own_id, others)), jobs
 
 

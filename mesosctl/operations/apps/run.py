@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from mesosctl.clients import specs
 from mesosctl.definitions.edit import with_port
 from mesosctl.definitions.files import Definition, Json, assign_id, define_command_app, read
+from mesosctl.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import format_old_and_new, list_differences, mask_secrets
@@ -40,11 +41,12 @@ def read_definitions_to_run(
     cpus: float | None = None,
     mem: float | None = None,
     variables: Sequence[str] = (),
+    file_variables: Variables = NO_VARIABLES,
 ) -> list[Definition]:
     """Return the definitions for `app run`, which are either read from `files` or built from `--cmd` and `--image`.
 
-    The other options are applied to the result. `variables` are the values of `--env`, as `NAME=VALUE`. Raises
-    UsageError if the options do not fit together.
+    The other options are applied to the result. `variables` are the values of `--env`, as `NAME=VALUE`, and
+    `file_variables` those of `--var`. Raises UsageError if the options do not fit together.
     """
     has_exactly_one_source = bool(files) != bool(cmd or image)
     if not has_exactly_one_source:
@@ -53,7 +55,7 @@ def read_definitions_to_run(
         fix = "add portMappings to the definition" if files else "let the command listen on $PORT0, which is free"
         raise UsageError("--port works only with --image", fix=fix)
 
-    definitions = [definition for file in files for definition in read(file)]
+    definitions = [definition for file in files for definition in read(file, file_variables)]
     if not definitions:
         definitions = [define_command_app(cmd, image)]
     if len(definitions) > 1 and (id is not None or instances is not None):

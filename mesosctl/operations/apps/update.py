@@ -7,11 +7,12 @@ result is the plan's `verdict`. `apply` sends the change and waits for its deplo
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.definitions.edit import collect_changed_fields, is_assignment, merge_changes
+from mesosctl.definitions.edit import collect_changed_fields, is_assignment, merge_changes, read_app_file
+from mesosctl.definitions.variables import Variables
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
@@ -42,6 +43,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
     """At most one file, and any number of assignments: `KEY=VALUE` sets a field, and `KEY-` removes a field."""
     replaces_definition: bool = False
     """Whether the file replaces the whole definition (`--replace`), instead of changing only the fields that it has."""
+    file_variables: Variables = field(default_factory=dict)
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
@@ -54,7 +56,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         """Compute the new definition, compare it with the stored definition, and have Marathon validate the change."""
         file = self._get_file_argument()
         present = find_app_or_pod(connection, self.name).spec
-        desired = collect_changed_fields(present, file, list(filter(is_assignment, self.arguments)))
+        from_file = read_app_file(file, present["id"], self.file_variables) if file else None
+        desired = collect_changed_fields(present, from_file, list(filter(is_assignment, self.arguments)))
         # Pods and apps keep their instance count in different fields, and `stated_instances` recognizes a pod by the
         # key `containers`. `desired` has only the changed fields, so add that key for a pod.
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
@@ -75,6 +78,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         request = make_change([desired], force=self.force, partial=not whole)
         sources = {change.id: file} if file else {}
         plan = add_verdict(plan, connection, request, command="app update", accepted=self.accepted, sources=sources)
+        if from_file:
+            plan = replace(plan, warnings=(*from_file.warnings, *plan.warnings))
         connection.refuse_images_without_docker([desired])
         return plan
 

@@ -16,10 +16,11 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.definitions.files import read
+from mesosctl.definitions.variables import PLACEHOLDER_START, Variables
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.contents import OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker, make_bundle
-from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.model import Cluster
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.context import ClusterReader
@@ -49,6 +50,7 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     images: Sequence[str]
     apps: Sequence[str]
     """The paths of files with app definitions. The Docker images of these apps are added to the bundle."""
+    file_variables: Variables = field(default_factory=dict)
     repo_files: Sequence[Path]
     """The .repo files that define the distribution's package repositories. Only dnf needs them."""
     on_progress: Callable[[str, int, int], None]
@@ -85,7 +87,7 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
         maker = BundleMaker(
             cluster=self.cluster,
             systems=[requirements.add_required_packages(self.cluster, system, self.packages) for system in systems],
-            images=[*self.images, *_read_images(self.apps)],
+            images=[*self.images, *_read_images(self.apps, self.file_variables)],
             folder=self._parts,
             repo_files=self.repo_files,
         )
@@ -113,11 +115,14 @@ def gather_host_systems(context: ClusterReader) -> list[TargetSystem]:
     return [requirements.detect_system(facts) for facts in run.facts.values()]
 
 
-def _read_images(sources: Sequence[str]) -> Iterator[str]:
+def _read_images(sources: Sequence[str], variables: Variables) -> Iterator[str]:
     """Yield the Docker images that the apps, groups and pods in these files use."""
     for source in sources:
-        for definition in read(source):
-            yield from _find_images(definition.body)
+        for definition in read(source, variables):
+            for image in _find_images(definition.body):
+                if PLACEHOLDER_START in image:
+                    raise UsageError(f"the image {image} has a variable", where=source, fix="pass --var NAME=VALUE")
+                yield image
 
 
 def _find_images(value: Any) -> Iterator[str]:

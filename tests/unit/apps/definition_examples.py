@@ -6,7 +6,7 @@ from click.testing import CliRunner
 
 from mesosctl.cli import root
 from mesosctl.cli.local.example import EXAMPLES
-from mesosctl.definitions.documents import parse_documents
+from mesosctl.definitions.documents import parse_text
 from mesosctl.definitions.files import Definition
 from mesosctl.definitions.reference.entries import TOPICS, collect_entries
 from mesosctl.shared.marathon_model import Setup, admit, find_unknown_fields, parse_app, parse_group, parse_pod
@@ -34,7 +34,7 @@ def get_kind(body):
 
 def complete(kind, example):
     """Return the smallest definition of a kind, with the fields of an example added."""
-    [fields] = parse_documents(example, "example.yaml")
+    [fields] = parse_text(example, "example.yaml").documents
     if kind == "job":
         return {**SMALLEST[kind], **fields, "run": add_fields(SMALLEST[kind]["run"], fields.get("run", {}))}
     return add_fields(SMALLEST[kind], fields)

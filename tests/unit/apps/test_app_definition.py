@@ -12,8 +12,8 @@ import pytest
 from click.testing import CliRunner
 
 from mesosctl.cli.local.example import example
-from mesosctl.definitions.documents import parse_documents
-from mesosctl.definitions.edit import collect_changed_fields, is_assignment, merge_changes
+from mesosctl.definitions.documents import parse_text
+from mesosctl.definitions.edit import collect_changed_fields, is_assignment, merge_changes, read_app_file
 from mesosctl.definitions.files import assign_id, define_command_app, load, read
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.diff import diff_update, list_differences
@@ -75,7 +75,6 @@ class TestRead:
             ("just words", "not a definition"),
             ("cmd: x", "has no id"),
             ("id: /", "has no id"),
-            ("id: 3", "has no id"),
             ('{"id": "a", // why\n "cmd": "x"}', ":1:13: is not valid JSON: JSON has no comments"),
             ('// why\n{"id": "a"}', ":1:1: is not valid JSON: JSON has no comments"),
             ('{"id": "a", "cpus": NaN}', "cpus is NaN, but must be a finite number"),
@@ -279,13 +278,13 @@ class TestEdit:
 
     def test_a_definition_and_fields(self, tmp_path: Path) -> None:
         path = write(tmp_path, "id: a\ncpus: 1\nversion: old\nenv: {B: c}\n")
-        sent = collect_changed_fields({"id": "/a", "env": {"A": "b"}}, path, ["env.D=e"])
+        sent = collect_changed_fields({"id": "/a", "env": {"A": "b"}}, read_app_file(path, "/a"), ["env.D=e"])
         assert sent == {"cpus": 1, "env": {"B": "c", "D": "e"}}
 
     @pytest.mark.parametrize("text", ["id: b\ncpus: 1\n", "id: a\n---\nid: c\n", "apps: []\n"])
     def test_a_definition_of_something_else(self, text: str, tmp_path: Path) -> None:
         with pytest.raises(UsageError):
-            collect_changed_fields({"id": "/a"}, write(tmp_path, text), [])
+            read_app_file(write(tmp_path, text), "/a")
 
     def test_a_diff(self) -> None:
         app = {**shown(GUIDE), "tasks": [], "tasksRunning": 1}
@@ -331,4 +330,6 @@ def test_an_exported_group_is_run_as_written_and_not_as_its_version_was(tmp_path
 
 
 def test_yaml_in_flow_style_needs_no_file_name() -> None:
-    assert parse_documents("{id: web, env: {PORT: 80}}", "standard input") == [{"id": "web", "env": {"PORT": "80"}}]
+    assert parse_text("{id: web, env: {PORT: 80}}", "standard input").documents == [
+        {"id": "web", "env": {"PORT": "80"}}
+    ]

@@ -18,7 +18,8 @@ from mesosctl.clients import specs
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import build_states
-from mesosctl.definitions.files import Definition, expand_folders
+from mesosctl.definitions.files import Definition
+from mesosctl.definitions.folders import list_files
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
@@ -131,7 +132,7 @@ class TestPlan:
         for name in ("b.yaml", "a/c.json", "README.md", ".github/ci.yml"):
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).touch()
-        assert list(expand_folders([str(tmp_path), "-"])) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
+        assert list_files([str(tmp_path), "-"]).files == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
 
 
 def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Json | None = None) -> float | None:

@@ -9,9 +9,9 @@ import msgspec
 import pytest
 import yaml
 
-from mesosctl.definitions.documents import parse_documents
+from mesosctl.definitions.documents import parse_text
+from mesosctl.definitions.forms import get_form, walk_fields
 from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields
-from mesosctl.definitions.reference.forms import get_form, walk_fields
 from mesosctl.inspection.field_lookup import look_up
 from mesosctl.runtime.executor.task_life import DEFAULT_KILL_GRACE_SECONDS
 from mesosctl.shared.marathon_model import App, parse_app, parse_pod
@@ -74,7 +74,7 @@ def test_marathon_accepts_the_whole_examples(name):
     text = (
         print_example(name) if name in PRINTED_EXAMPLES else field_reference.HEAD.split("```")[1].removeprefix("yaml")
     )
-    [body] = parse_documents(text, "example.yaml")
+    [body] = parse_text(text, "example.yaml").documents
     assert admit_definition(get_kind(body), body)
     assert list_unknown_fields(get_kind(body), body) == []
 

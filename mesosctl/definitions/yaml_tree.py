@@ -1,0 +1,88 @@
+"""Parses the YAML of a file with definitions into nodes, with the inventory's parser and its advice.
+
+Such a file may do three things that an inventory may not: have several documents, repeat a key, and use the tags of
+JSON's types, such as `!!int`.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import yaml
+
+from mesosctl.definitions.limits import check_yaml_limits
+from mesosctl.definitions.quoting import suggest_quotes
+from mesosctl.definitions.report import FileReport
+from mesosctl.definitions.yaml_events import read_events
+from mesosctl.errors import UsageError
+from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar
+from mesosctl.settings.yaml_parser import TreeBuilder, convert_mark, describe_syntax_error, locate_syntax_error
+
+TAG_PREFIX = "tag:yaml.org,2002:"
+_TAG_NAMES = ("str", "int", "float", "bool", "null", "timestamp", "map", "seq", "merge")
+_ALLOWED_TAGS = {None, "!", *(TAG_PREFIX + name for name in _TAG_NAMES)}
+_PROBLEMS_OF_UNQUOTED_VALUES = (
+    *("cannot start a value", "unexpected `", "is not closed with", "neither a key"),
+    *("not allowed in this context", "expected comment or line break", "expected node content", "tag"),
+    *("is not defined above", "as a key"),
+)
+"""Parts of the messages that the parser gives if a value begins with, or contains, a character of YAML's syntax."""
+
+
+def parse_yaml_documents(report: FileReport) -> list[Node]:
+    """Return the root of each document in the report's text. Raises UsageError at the first error."""
+    check_yaml_limits(report.text, report.name)
+
+    def raise_error(mark: Mark, problem: str) -> None:
+        raise _explain_error(report, mark, problem)
+
+    builder = _DefinitionTreeBuilder(raise_error)
+    documents = []
+    try:
+        for event in read_events(report.text):
+            builder.feed(event)
+            if isinstance(event, yaml.DocumentEndEvent) and builder.root is not None:
+                documents.append(builder.root)
+    except yaml.MarkedYAMLError as error:
+        raise _explain_syntax_error(report, error) from None
+    except yaml.reader.ReaderError as error:
+        character = chr(error.character)
+        line = report.text.count("\n", 0, report.text.find(character)) + 1
+        what = f"the character U+{error.character:04X} is not allowed in YAML"
+        raise UsageError(what, where=f"{report.name}:{line}", fix="remove it") from None
+    return documents
+
+
+def _explain_syntax_error(report: FileReport, error: yaml.MarkedYAMLError) -> UsageError:
+    mark, problem = locate_syntax_error(error), describe_syntax_error(error, report.text)
+    character = report.text[report.find_offset(mark) :][:1]
+    if character == "\t":
+        return report.make_error(mark, f"is not valid YAML: {problem}", "use spaces instead of tabs")
+
+    fix = _explain_error(report, mark, problem).fix
+    is_unclosed = "is not closed" in problem and error.context_mark and error.context_mark.line != mark.line - 1
+    if is_unclosed and error.context_mark and character not in ("{", "["):
+        problem, fix = f"{problem}, which begins in line {convert_mark(error.context_mark).line}", None
+    return report.make_error(mark, f"is not valid YAML: {problem}", fix)
+
+
+def _explain_error(report: FileReport, mark: Mark, problem: str) -> UsageError:
+    may_need_quotes = any(part in problem for part in _PROBLEMS_OF_UNQUOTED_VALUES)
+    fix = suggest_quotes(report.get_line(mark.line), mark.column) if may_need_quotes else None
+    return report.make_error(mark, f"is not valid YAML: {problem}", fix)
+
+
+class _DefinitionTreeBuilder(TreeBuilder):
+    def _begin_document(self, mark: Mark) -> None:
+        self._anchors.clear()
+
+    def _refuse_tag(self, event: Any, mark: Mark) -> None:
+        if event.tag not in _ALLOWED_TAGS:
+            super()._refuse_tag(event, mark)
+
+    def _add_merge(self, merges: list[Node], key: Scalar, value: Node) -> None:
+        # As with any repeated key, the last one wins.
+        merges.insert(0, value)
+
+    def _repeat_key(self, mapping: Mapping, key: Scalar, value: Node) -> None:
+        mapping.entries[key.text] = (key, value)
