@@ -8,6 +8,7 @@ under `/page/`. If those routes are missing, the methods that use them return em
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -64,6 +65,12 @@ class Agent:
     Such a resource is in use, or is reserved dynamically, or is a persistent volume. Each resource's `role` is set to
     the role of its static reservation, or to `*` if it has no static reservation.
     """
+    ports: tuple[range, ...] | None = None
+    """The host ports that the agent has for tasks, or None if they are unknown."""
+    taken_ports: frozenset[int] = frozenset()
+    """The `ports` that are in use, or are reserved for an instance with volumes."""
+    master_region: str | None = None
+    """The leading master's region: "" if it has none, and None if it is unknown."""
 
     def value_of(self, name: str) -> str | None:
         """Return this agent's value of a field in a Marathon constraint, or None if the agent has no such value.
@@ -158,7 +165,18 @@ class Master:
         raise MesosctlError(f"the agent of {host.name} is not registered", fix="mesosctl status shows its state")
 
     def agents(self) -> list[Agent]:
-        return [parse_agent(document) for document in self._get("/slaves").get("slaves") or ()]
+        documents = self._get("/slaves").get("slaves") or ()
+        # Most clusters have no regions, and are spared the second request.
+        region = self._fetch_region() if any(document.get("domain") for document in documents) else None
+        return [parse_agent(document, master_region=region) for document in documents]
+
+    def _fetch_region(self) -> str | None:
+        """Return the leading master's region, "" if it has none, or None if this user may not ask."""
+        answer = self._send_to_leader("POST", "/api/v1", {"type": "GET_MASTER"})
+        if answer.status != 200 or not isinstance(answer.json, dict):
+            return None
+        domain = answer.json.get("get_master", {}).get("master_info", {}).get("domain", {})
+        return str(domain.get("fault_domain", {}).get("region", {}).get("name", ""))
 
     def roster(self) -> AgentRoster:
         document = self._get("/slaves")
@@ -363,7 +381,7 @@ def is_agent_of_host(agent: Agent, host: Host) -> bool:
     return host.address == address or agent.hostname in host.aliases
 
 
-def parse_agent(document: Json) -> Agent:
+def parse_agent(document: Json, *, master_region: str | None = None) -> Agent:
     """Convert an agent's JSON from the master's `/slaves` to an `Agent`."""
     attributes = {
         name: value if isinstance(value, str) else f"{value:.15g}"
@@ -371,6 +389,7 @@ def parse_agent(document: Json) -> Agent:
     }
     domain = (document.get("domain") or {}).get("fault_domain") or {}
     total, used = document.get("resources") or {}, document.get("used_resources") or {}
+    held = _list_held_resources(document)
 
     return Agent(
         id=str(document.get("id", "")),
@@ -382,8 +401,25 @@ def parse_agent(document: Json) -> Agent:
         total={name: total.get(name, 0) for name in SCALARS},
         free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
         connected=bool(document.get("active", True)),
-        held=_list_held_resources(document),
+        held=held,
+        ports=_parse_port_ranges(total.get("ports", "")) if total else None,
+        taken_ports=_collect_ports(held),
+        master_region=master_region,
     )
+
+
+def _parse_port_ranges(text: str) -> tuple[range, ...]:
+    """Parse ranges in Mesos' notation, such as `[80-80, 31000-32000]`."""
+    return tuple(range(int(first), int(last) + 1) for first, last in re.findall(r"(\d+)-(\d+)", text))
+
+
+def _collect_ports(resources: Sequence[Json]) -> frozenset[int]:
+    ports: set[int] = set()
+    for resource in resources:
+        if resource.get("name") == "ports":
+            for bounds in resource.get("ranges", {}).get("range", ()):
+                ports.update(range(int(bounds["begin"]), int(bounds["end"]) + 1))
+    return frozenset(ports)
 
 
 def _list_held_resources(document: Json) -> list[Json]:

@@ -1,4 +1,4 @@
-"""Finds out what one instance of a Marathon app or pod needs: resources, constraints and Docker images.
+"""Finds out what one instance of a Marathon app or pod needs: resources, ports, constraints and Docker images.
 
 Commands need this information when they move instances, for example to drain a host. This module reads the app's
 definition as plain JSON, instead of using mesosctl's parser for definitions. That parser rejects some apps that Apache
@@ -43,6 +43,26 @@ def sum_resources_with_volumes(app: AppState) -> dict[str, float]:
     needed = sum_resources(app)
     needed["disk"] += sum(volume["persistent"].get("size", 0) for volume in app.volumes if volume.get("persistent"))
     return needed
+
+
+def list_host_ports(app: AppState) -> list[int]:
+    """Return the host ports that one instance needs. 0 stands for any free port."""
+    spec = app.spec
+    if is_pod(spec):
+        mappings = [endpoint for container in spec["containers"] for endpoint in container.get("endpoints") or ()]
+    elif _has_own_network(spec):
+        container = spec.get("container") or {}
+        mappings = container.get("portMappings") or (container.get("docker") or {}).get("portMappings") or []
+    else:
+        return [port.get("port", 0) if spec.get("requirePorts") else 0 for port in spec.get("portDefinitions") or ()]
+    return [mapping["hostPort"] for mapping in mappings if mapping.get("hostPort") is not None]
+
+
+def _has_own_network(app: Spec) -> bool:
+    """Return whether the app's container has a network of its own. Before Marathon 1.5, `docker.network` said so."""
+    docker = (app.get("container") or {}).get("docker") or {}
+    modes = [network.get("mode", "container") for network in app.get("networks") or ()]
+    return any(mode != "host" for mode in modes) or docker.get("network") in ("BRIDGE", "USER")
 
 
 def why_pinned(app: AppState) -> str:

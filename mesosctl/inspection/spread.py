@@ -11,7 +11,7 @@ from contextlib import closing
 from mesosctl.clients import requirements, workloads
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, list_lacking_resources
+from mesosctl.clients.placement import predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Role
@@ -73,27 +73,18 @@ def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[s
     if current_agent is None:
         return []
 
-    # Marathon keeps an app within one region, unless the app has a constraint on the region.
-    may_leave_region = any(rule.fieldName == "@region" for rule in requirements.read_constraints(app.spec))
-    needs = requirements.sum_resources_with_volumes(app)
-    with_room: list[Agent] = []
-    for agent in agents:
-        if agent.hostname == current_agent.hostname or not agent.connected or agent.deactivated:
-            continue
-        is_region_allowed = may_leave_region or agent.value_of("@region") == current_agent.value_of("@region")
-        if is_region_allowed and not list_lacking_resources(needs, agent.free):
-            with_room.append(agent)
-
+    usable = [agent for agent in agents if agent.connected and not agent.deactivated]
+    others = [agent for agent in usable if agent.hostname != current_agent.hostname]
     # Apply the app's constraints as if one instance moved, and all others stayed where they are.
     staying = [current_agent] * (len(app.active) - 1)
-    allowed, _ = allowed_agents(app, with_room, staying)
-    return [agent.hostname for agent in allowed]
+    return [fit.agent.hostname for fit in predict_fits(app, others, staying) if fit.fits]
 
 
 def _suggest_fix(app: AppState) -> str:
-    """Return advice on how to spread an app. The constraint GROUP_BY spreads instances when they are started."""
+    """Return advice on how to spread an app. Marathon spreads instances when it starts them."""
     if app.is_resident:  # it has persistent volumes
         return f"instances stay with their volumes: the constraint {_CONSTRAINT} spreads only new ones"
     if any(rule.operator == "GROUP_BY" for rule in requirements.read_constraints(app.spec)):
         return f"mesosctl app restart {app.id}"
-    return f"give the app the constraint {_CONSTRAINT}, and apply it again"
+    # Apache Marathon and earlier releases of the bundled Marathon spread an app only if it has a constraint.
+    return f"mesosctl app restart {app.id} (if it stays on one host, give it the constraint {_CONSTRAINT})"

@@ -1,18 +1,19 @@
 """Plans the drain of a Mesos agent: which instances can be replaced on other agents before they are killed.
 
-This module simulates Marathon's placement with the agents' free resources and the apps' constraints, and changes
-nothing. `drain.py` carries out the plan. A "workload" is an app or a pod. "Room" means free resources.
+This module simulates Marathon's placement with `predict_fits`, and changes nothing.
+`drain.py` carries out the plan. A "workload" is an app or a pod. "Room" means free resources.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients import requirements
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, list_lacking_resources
+from mesosctl.clients.placement import Room, describe_broken_rules, list_placed_agents, predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.support.text import host_list
@@ -96,7 +97,7 @@ def plan_moves(
     """
     leaving = {node.id: node for node in (agent, *together_with)}
     candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
-    free = {node.id: dict(node.free) for node in candidates}
+    rooms = {node.id: Room.from_free(node) for node in candidates}
 
     planned = []
     for workload in workloads.values():
@@ -113,9 +114,9 @@ def plan_moves(
             # Replace only as many leaving instances as the app needs to reach its instance count.
             needed_replacements = max(0, min(len(leaving_instances), instance_count - staying_count))
 
-        occupied_agents = [node for instance in workload.active for node in agents if instance.is_on(node)]
+        occupied_agents = list_placed_agents(workload, agents)
         replaceable_count, kill_reason, wait_reason = _place_replacements(
-            workload, needed_replacements, candidates, occupied_agents, free, waits_for_room
+            workload, needed_replacements, candidates, occupied_agents, rooms, waits_for_room
         )
 
         why_pinned = requirements.why_pinned(workload)
@@ -152,7 +153,7 @@ def _place_replacements(
     needed: int,
     candidates: Sequence[Agent],
     occupied_agents: list[Agent],
-    free: Mapping[str, dict[str, float]],
+    rooms: dict[str, Room],
     waits_for_room: bool,
 ) -> tuple[int, str, str]:
     """Simulate how Marathon would place `needed` replacements of an app or a pod.
@@ -161,32 +162,30 @@ def _place_replacements(
     that the drain will have to wait for. Either text may be "".
 
     `occupied_agents` has the agent of each running instance, including the instances on the drained agent. The agent of
-    each replacement is appended to that list, and the replacement's resources are subtracted from `free`.
+    each replacement is appended to that list, and the replacement's resources are subtracted from `rooms`.
     """
     why_pinned = requirements.why_pinned(workload)
     if needed and (why_pinned or not candidates):
         return 0, why_pinned or "no other agent is available", ""
 
-    resources, wait_reason = requirements.sum_resources(workload), ""
+    wait_reason = ""
     for count in range(needed):
-        allowed, constraints = allowed_agents(workload, candidates, occupied_agents)
+        fits = predict_fits(workload, candidates, occupied_agents, lambda agent: rooms[agent.id])
+        allowed = [fit for fit in fits if fit.is_allowed]
         if not allowed:
-            return (
-                count,
-                f"no other agent meets its constraints while it is running here: {', '.join(constraints)}",
-                wait_reason,
-            )
+            reason = f"no other agent meets its constraints while it is running here: {describe_broken_rules(fits)}"
+            return count, reason, wait_reason
 
-        # Prefer the agent that lacks the fewest kinds of resources, ideally none.
-        chosen = min(allowed, key=lambda agent: len(list_lacking_resources(resources, free[agent.id])))
-        if short_of := list_lacking_resources(resources, free[chosen.id]):
-            wait_reason = wait_reason or f"no other agent has enough free {' and '.join(short_of)}"
+        # Prefer the agent that lacks the fewest kinds of resources, ideally none. Then choose as Marathon does.
+        counts = Counter(agent.id for agent in occupied_agents)
+        chosen = min(allowed, key=lambda fit: (len(fit.lacking), counts[fit.agent.id]))
+        if chosen.lacking:
+            wait_reason = wait_reason or f"no other agent has enough free {' and '.join(chosen.lacking)}"
             if not waits_for_room:
                 return count, wait_reason, ""
         else:
-            for name, amount in resources.items():
-                free[chosen.id][name] = free[chosen.id].get(name, 0) - amount
-        occupied_agents.append(chosen)
+            rooms[chosen.agent.id] = rooms[chosen.agent.id].subtract_instance(workload)
+        occupied_agents.append(chosen.agent)
     return needed, "", wait_reason
 
 
@@ -201,4 +200,6 @@ def make_successor(agent: Agent, hostname: str) -> Agent:
         attributes=agent.attributes,
         total=agent.total,
         free=agent.total,
+        ports=agent.ports,
+        master_region=agent.master_region,
     )

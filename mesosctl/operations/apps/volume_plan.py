@@ -19,7 +19,14 @@ from enum import StrEnum
 
 from mesosctl.clients import requirements
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, allowed_hostnames, list_lacking_resources
+from mesosctl.clients.placement import (
+    Fit,
+    Room,
+    allowed_hostnames,
+    describe_broken_rules,
+    describe_shortage,
+    predict_fits,
+)
 from mesosctl.clients.residents import select_bound_to
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
@@ -151,9 +158,6 @@ def plan_without_move_support(workloads: Mapping[str, AppState], hostnames: Coll
 class VolumePlanner:
     """Chooses a new agent for each instance that has volumes on the leaving agent.
 
-    The planner imitates Marathon's placement, using the resource totals that the master reports. Ports and kinds of
-    disks are ignored.
-
     `workloads` has the apps and pods by id. `agents` are the agents that the master knows, and the agent named
     `preferred` is filled first. `absent` has the hostnames of agents that are in the inventory but are not registered
     with the master.
@@ -175,7 +179,7 @@ class VolumePlanner:
 
         self._absent = [Agent(id="", hostname=name, endpoint="", deactivated=False, state="") for name in absent]
         self._agents = {agent.hostname: agent for agent in agents if agent.hostname not in hostnames}
-        self._free = {hostname: dict(agent.free) for hostname, agent in self._agents.items() if is_usable(agent)}
+        self._free = {hostname: Room.from_free(agent) for hostname, agent in self._agents.items() if is_usable(agent)}
         """The free resources of each usable agent, by hostname. The resources of every planned move are subtracted."""
         self._placed: dict[str, list[Agent]] = {}
         """The other agents that have an app's volumes, by app id. The destinations of planned moves are included."""
@@ -226,24 +230,20 @@ class VolumePlanner:
             return _make_move(resident, site, resident.spare.host)
 
         workload = self._workloads[resident.app]
-        needs = requirements.sum_resources_with_volumes(workload)
-        with_room = [
-            name
-            for name in self._list_allowed_hostnames(workload)
-            if not list_lacking_resources(needs, self._free[name])
-        ]
+        with_room = [fit.agent.hostname for fit in self._predict_fits_now(workload) if fit.fits]
         if not with_room:
             return self._find_permanent_loss(resident) or self._explain_hindrance(workload)
 
         chosen, *alternatives = sorted(with_room, key=self._rank_destination)
-        self._record_placement(resident.app, chosen, needs)
+        self._placed.setdefault(resident.app, []).append(self._agents[chosen])
+        self._free[chosen] = self._free[chosen].subtract_instance(workload)
         return replace(_make_move(resident, site, chosen), alternatives=tuple(alternatives))
 
-    def _list_allowed_hostnames(self, workload: AppState) -> list[str]:
-        """Return the usable agents on which the app's constraints allow one more instance, ignoring free resources."""
+    def _predict_fits_now(self, workload: AppState) -> list[Fit]:
+        """Predict on which usable agents an instance fits, after the moves that are planned so far."""
         usable = [self._agents[hostname] for hostname in self._free]
-        allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
-        return [agent.hostname for agent in allowed]
+        placed = self._placed.get(workload.id, ())
+        return predict_fits(workload, usable, placed, lambda agent: self._free[agent.hostname])
 
     def _list_potential_agents(self, workload: AppState) -> list[Agent]:
         """Return the agents that could run an instance if they were up and empty.
@@ -251,14 +251,9 @@ class VolumePlanner:
         The attributes and resources of an unregistered agent are unknown, so only the constraints on its hostname are
         checked.
         """
-        allowed, _ = allowed_agents(workload, list(self._agents.values()), placed=())
+        fits = predict_fits(workload, self._agents.values(), get_room=Room.from_total)
         absent = [agent for agent in self._absent if allowed_hostnames(workload.spec, [agent.hostname])]
-        large_enough = [
-            agent
-            for agent in allowed
-            if not list_lacking_resources(requirements.sum_resources_with_volumes(workload), agent.total)
-        ]
-        return [*large_enough, *absent]
+        return [*(fit.agent for fit in fits if fit.fits), *absent]
 
     def _find_permanent_loss(self, resident: Resident) -> VolumeLoss | None:
         """Return a loss, with its reason, if no other agent could ever run the instance. Otherwise return None."""
@@ -266,17 +261,13 @@ class VolumePlanner:
         if self._list_potential_agents(workload):
             return None
 
-        others = [*self._agents.values(), *self._absent]
-        allowed, constraints = allowed_agents(workload, others, ())
-        if not others:
+        fits = predict_fits(workload, [*self._agents.values(), *self._absent], get_room=Room.from_total)
+        if not fits:
             cause, reason = LossCause.NO_ROOM, "the inventory has no other agent"
-        elif not allowed:
-            cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {', '.join(constraints)}"
+        elif not any(fit.is_allowed for fit in fits):
+            cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {describe_broken_rules(fits)}"
         else:
-            needs = requirements.sum_resources_with_volumes(workload)
-            # Report the agent that lacks the fewest kinds of resources.
-            short_of = min((list_lacking_resources(needs, agent.total) for agent in allowed), key=len)
-            cause, reason = LossCause.NO_ROOM, f"no other agent has enough {' and '.join(short_of)}, even when empty"
+            cause, reason = LossCause.NO_ROOM, f"no other agent has enough {describe_shortage(fits)}, even when empty"
         return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
 
     def _explain_hindrance(self, workload: AppState) -> Hindrance:
@@ -289,10 +280,8 @@ class VolumePlanner:
             names = host_list([agent.hostname for agent in unusable], 60)
             reason = f"no agent that could take it is responding ({names})"
             fix = f"bring {names} back (`mesosctl doctor` says what is wrong), or add an agent"
-        elif allowed := self._list_allowed_hostnames(workload):
-            needs = requirements.sum_resources_with_volumes(workload)
-            short_of = min((list_lacking_resources(needs, self._free[name]) for name in allowed), key=len)
-            reason = f"no other agent has enough free {' and '.join(short_of)}"
+        elif allowed := [fit for fit in self._predict_fits_now(workload) if fit.is_allowed]:
+            reason = f"no other agent has enough free {describe_shortage(allowed)}"
             fix = "make room (`mesosctl nodes` shows what is in use), or add an agent"
         else:
             reason = "its constraints allow no further instance on the other agents"
@@ -303,7 +292,7 @@ class VolumePlanner:
         """Return an agent's sort key: the preferred agent comes first, and then the agents with the most free disk
         space.
         """
-        return hostname != self._preferred, -self._free[hostname].get("disk", 0)
+        return hostname != self._preferred, -self._free[hostname].amounts.get("disk", 0)
 
     def _record_existing_site(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """Record that an app already has volumes on another agent.
@@ -311,17 +300,12 @@ class VolumePlanner:
         `is_idle` means that no task runs on these volumes. The master then reports the instance's reserved resources as
         free, although no other instance can use them. So this method subtracts those resources.
         """
-        if site and site.host in self._agents:
-            self._record_placement(
-                app, site.host, requirements.sum_resources_with_volumes(self._workloads[app]) if is_idle else {}
-            )
-
-    def _record_placement(self, app: str, hostname: str, needs: Mapping[str, float]) -> None:
-        """Record that an app has an instance on this agent, and subtract `needs` from the agent's free resources."""
-        self._placed.setdefault(app, []).append(self._agents[hostname])
-        if (free := self._free.get(hostname)) is not None:
-            for name, amount in needs.items():
-                free[name] = free.get(name, 0) - amount
+        if not site or site.host not in self._agents:
+            return
+        self._placed.setdefault(app, []).append(self._agents[site.host])
+        if is_idle and site.host in self._free:
+            reserved = requirements.sum_resources_with_volumes(self._workloads[app])
+            self._free[site.host] = self._free[site.host].subtract_amounts(reserved)
 
 
 def _make_move(resident: Resident, origin: VolumeSite, to: str, *, is_copied: bool = False) -> VolumeMove:

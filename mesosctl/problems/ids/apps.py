@@ -137,8 +137,8 @@ IDS = (
         "one-host",
         meaning="All instances of an app or a pod run on one host, although another host would suit them. If that "
         "host fails, they all go down together. This warning does not change the exit code.",
-        advice="Follow the message: either run `mesosctl app restart ID`, or add the constraint `[hostname, "
-        "GROUP_BY]` and apply the app again. Instances with persistent volumes stay where their data are.",
+        advice="Run `mesosctl app restart ID`. With Apache Marathon, add the constraint `[hostname, GROUP_BY]` and "
+        "apply the app again. Instances with persistent volumes stay where their data are.",
     ),
     declare(
         IdKind.CAUSE,

@@ -25,7 +25,7 @@ def test_the_warning_names_the_app_its_host_and_another():
 @pytest.mark.parametrize(
     ("fields", "fix"),
     [
-        ({}, 'the constraint ["hostname", "GROUP_BY"], and apply'),
+        ({}, 'mesosctl app restart /web (if it stays on one host, give it the constraint ["hostname", "GROUP_BY"])'),
         ({"constraints": [["hostname", "GROUP_BY", "2"]]}, "mesosctl app restart /web"),
         ({"volume_sizes": [0]}, "stay with their volumes"),
     ],
@@ -41,7 +41,7 @@ def test_the_fix_suits_the_app(fields, fix):
         replace(H2, deactivated=True),
         replace(H2, connected=False),
         replace(H2, free={"cpus": 0.5}),
-        replace(H2, attributes={"@region": "remote"}),
+        replace(H2, attributes={"@region": "remote"}, master_region="home"),
         replace(H2, hostname="h1"),
     ],
     ids=["drained", "disconnected", "full", "another region", "the same host"],
@@ -57,3 +57,9 @@ def test_constraints_may_keep_an_app_on_one_host(constraint):
 
 def test_an_app_in_a_deployment_is_left_alone():
     assert check_single_host_apps([replace(app("/web", TOGETHER), deployments=("d",))], [H1, H2]) == []
+
+
+def test_an_agent_whose_port_is_taken_is_no_alternative():
+    web = app("/web", TOGETHER, portDefinitions=[{"port": 10000}])
+    full = replace(H2, ports=(range(31000, 31001),), taken_ports=frozenset({31000}))
+    assert check_single_host_apps([web], [H1, full]) == []

@@ -32,6 +32,7 @@ def cluster(folder):
 
 
 AGENTS = [AGENT, agent("h2"), agent("h3", rack="b")]
+FIXED_PORT = {"requirePorts": True, "portDefinitions": [{"port": 31080}]}
 
 
 def app(places, *constraints, **fields):
@@ -82,6 +83,14 @@ def moves(*apps, agents=AGENTS, original=None, **more):
         (app("h1", "rack IS a"), 0, ""),
         (app("h1", "rack IS a", "hostname UNLIKE h2"), 1, "UNLIKE"),
         (app("h1", "@zone IS east"), 1, "@zone"),
+        (app("h1 h2", **FIXED_PORT), 0, ""),
+        (app("h1 h2 h3", **FIXED_PORT), 1, "fixed host port 31080"),
+        (app("h1 h2 h3", portDefinitions=[{"port": 31080}]), 0, ""),
+        (
+            app("h1 h2 h3", container={"docker": {"network": "BRIDGE", "portMappings": [{"hostPort": 80}]}}),
+            1,
+            "port 80",
+        ),
     ],
 )
 def test_what_cannot_move(definition, killed, reason):
@@ -102,6 +111,20 @@ def test_an_app_without_room_waits_and_is_not_killed():
     first, second = moves(app("h1 h1", cpus=1.5), app("h1", cpus=1, id="/late"))
     assert (first.expected_wait, second.expected_wait) == ("", "no other agent has enough free CPUs")
     assert not second.killed
+
+
+def test_two_apps_cannot_both_move_to_the_same_port():
+    first, second = moves(app("h1", **FIXED_PORT), app("h1", id="/late", **FIXED_PORT), agents=AGENTS[:2])
+    assert (first.expected_wait, second.expected_wait) == ("", "no other agent has enough free ports (31080)")
+
+
+@pytest.mark.parametrize(("master_region", "killed"), [("home", 1), (None, 1), ("", 0)])
+def test_an_agent_in_another_region_takes_no_replacement(master_region, killed):
+    regions = {"h1": "home", "h2": "remote"}
+    agents = [agent(name, attributes={"@region": regions[name]}, master_region=master_region) for name in regions]
+    [move] = moves(app("h1"), agents=agents)
+    assert move.killed == killed
+    assert ("the masters' region home" in move.reason) == bool(killed)
 
 
 def test_replacements_of_an_interrupted_drain_count():
