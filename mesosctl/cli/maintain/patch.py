@@ -32,13 +32,20 @@ from mesosctl.support.text import host_list, list_some, plural
 def _add_shared_options(function: Callable[..., Any]) -> Any:
     """Decorate a command with the options that `patch` and `reboot` have in common."""
     on_hosts = run_options_without("timeout", "output")
-    return dry_run_option(yes_option(accept_option(timeout_option(on_hosts(connection_options(function))))))
+    spread_option = click.option(
+        "--spread/--no-spread",
+        default=None,
+        help="At the end, spread the apps again whose instances were all left on one host. By default, mesosctl asks, "
+        "or only warns if you give --yes.",
+    )
+    function = spread_option(timeout_option(on_hosts(connection_options(function))))
+    return dry_run_option(yes_option(accept_option(function)))
 
 
 @click.command(short_help="Install OS updates and reboot, while apps keep running.")
 @with_output_document("patch")
 @_add_shared_options
-def patch(timeout: float, **options: Any) -> ExitCode:
+def patch(timeout: float, spread: bool | None, **options: Any) -> ExitCode:
     """Install OS updates and reboot, while apps keep running.
 
     One host is updated first, as a test. The hosts of ZooKeeper, the masters, Marathon and the ingress follow one at a
@@ -55,13 +62,13 @@ def patch(timeout: float, **options: Any) -> ExitCode:
       mesosctl patch --dry-run
       mesosctl patch --limit agent
     """
-    return _perform_patch(Patch(with_updates=True, timeout=timeout), **options)
+    return _perform_patch(Patch(with_updates=True, timeout=timeout, spreads=spread), **options)
 
 
 @click.command(short_help="Reboot hosts in a safe order, while apps keep running.")
 @with_output_document("reboot")
 @_add_shared_options
-def reboot(timeout: float, **options: Any) -> ExitCode:
+def reboot(timeout: float, spread: bool | None, **options: Any) -> ExitCode:
     """Reboot hosts in a safe order, while apps keep running.
 
     The command reboots all hosts, or those that you select with --limit. It works like `mesosctl patch`, but installs
@@ -70,10 +77,11 @@ def reboot(timeout: float, **options: Any) -> ExitCode:
     If the command is interrupted, run it again. It skips the hosts that it has already rebooted.
 
     \b
-    Example:
+    Examples:
       mesosctl reboot --limit a1,a2
+      mesosctl reboot --yes --spread
     """
-    return _perform_patch(Patch(with_updates=False, timeout=timeout), **options)
+    return _perform_patch(Patch(with_updates=False, timeout=timeout, spreads=spread), **options)
 
 
 def _perform_patch(
@@ -86,6 +94,8 @@ def _perform_patch(
     connection: ClusterConnection,
 ) -> ExitCode:
     """Connect to the cluster and run the operation, with the values of the shared options."""
+    if yes and operation.spreads is None:
+        operation.spreads = False  # --yes promises that no question is asked
     session = open_host_session(connection, options, uses_proxy=operation.with_updates)
     view = PatchView(session, operation.action)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
@@ -108,14 +118,29 @@ class PatchView(ClusterView[PatchPlan, Patched]):
         parts = [f"updated {plural(updated, 'host')}"] if updated else []
         rebooted = host_list(outcome.rebooted, width=60)
         parts.append(f"rebooted {rebooted}" if rebooted else "no reboot was needed")
+        if outcome.spread:
+            parts.append(f"spread {list_some(outcome.spread, 'apps')}")
         echo(f"\n{self.action} {self.cluster.name}: {'; '.join(parts)}")
+
+        if outcome.on_one_host:
+            echo(
+                f"warning: the failure of one host would stop {list_some(outcome.on_one_host, 'apps')}\n"
+                "  → `mesosctl app restart APP` spreads an app again. Next time, add --spread",
+                wrap=True,
+                err=True,
+            )
 
     def show_nothing_to_do(self, plan: PatchPlan) -> None:
         echo(f"{self.action} {self.cluster.name}: all hosts are up to date, and none needs a reboot")
 
     def document(self, plan: PatchPlan | None, outcome: Patched | None) -> Fields:
         hosts = [_build_turn_document(turn) for turn in plan.turns] if plan else []
-        return {"hosts": hosts, "rebooted": outcome.rebooted if outcome else []}
+        return {
+            "hosts": hosts,
+            "rebooted": outcome.rebooted if outcome else [],
+            "spread": outcome.spread if outcome else [],
+            "on_one_host": outcome.on_one_host if outcome else [],
+        }
 
 
 def _build_turn_document(turn: Turn) -> Fields:

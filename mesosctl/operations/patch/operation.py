@@ -3,6 +3,7 @@
 Each host takes a "turn": it gets its OS updates and, where needed, is drained of its tasks and rebooted. The first host
 takes its turn alone, as a canary. Then the "servers" (hosts with any role besides the agent) follow one at a time, and
 the agents follow in batches. All servers must work before each batch begins, and the first failure stops the operation.
+At the end, apps that the drains have left on a single host can be spread again.
 
 Marker files on the hosts record requested reboots and drains, so that an interrupted command can be resumed.
 """
@@ -19,7 +20,7 @@ from mesosctl.model import Host, Role
 from mesosctl.operations.agents.drain import TIMEOUT
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
-from mesosctl.operations.patch import batches, needs, planning, turn
+from mesosctl.operations.patch import batches, needs, planning, spreading, turn
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.operations.refusals import refuse
@@ -42,6 +43,10 @@ class PatchPlan(Plan):
 class Patched(Outcome):
     rebooted: Sequence[str]
     """The names of the hosts that were rebooted."""
+    spread: Sequence[str] = ()
+    """The ids of the apps and pods that were spread again."""
+    on_one_host: Sequence[str] = ()
+    """The ids of the apps and pods that the operation has left on a single host, although they could be spread."""
 
 
 @dataclass
@@ -54,6 +59,8 @@ class Patch(Operation[PatchPlan, Patched]):
 
     with_updates: bool
     timeout: float = TIMEOUT
+    spreads: bool | None = None
+    """Whether to spread the apps that are left on a single host. With None, the operator is asked."""
 
     def __post_init__(self) -> None:
         self.action = "patch" if self.with_updates else "reboot"
@@ -102,7 +109,35 @@ class Patch(Operation[PatchPlan, Patched]):
             context.events.say(f"\n{names} ({_format_positions(done, len(batch.hosts))} of {len(plan.turns)})")
             rebooted += self._run_batch(batch, context)
             context.events.say(f"{names} {'are' if len(batch.hosts) > 1 else 'is'} back in service")
-        return Patched(rebooted=rebooted)
+
+        spread, on_one_host = self._spread_apps(plan, context)
+        return Patched(rebooted=rebooted, spread=spread, on_one_host=on_one_host)
+
+    def _spread_apps(self, plan: PatchPlan, context: ClusterWriter) -> tuple[list[str], list[str]]:
+        """Spread the apps that the drains have left on one host, if that is wanted.
+
+        Return the ids of the apps that were spread, and of those that are still on one host.
+        """
+        hosts = [planned.host for planned in plan.turns]
+        occupancy = _read_occupancy(context, hosts)
+        moved_apps = _list_moved_apps(plan, occupancy)
+        spreading_plans = spreading.plan_spreading(occupancy, moved_apps)
+        crowded = spreading.map_apps_to_hosts(spreading_plans)
+        if not crowded:
+            return [], []
+
+        context.events.say("\nThese apps now depend on a single host:")
+        for app, host in crowded.items():
+            context.events.say(f"  {app}: all {occupancy.workloads[app].desired_instances} instances run on {host}")
+        question = "Spread them again? Replacements start before any instance is stopped."
+        is_wanted = context.events.offer(question) if self.spreads is None else self.spreads
+        if not is_wanted:
+            return [], list(crowded)
+
+        for moves in spreading_plans:
+            spreading.spread_apps(context, moves, self.timeout)
+        left = spreading.map_apps_to_hosts(spreading.plan_spreading(_read_occupancy(context, hosts), crowded))
+        return [app for app in crowded if app not in left], list(left)
 
     def _gather_needs(self, context: ClusterReader) -> dict[str, needs.Needs]:
         with context.open_run() as run:
@@ -145,6 +180,18 @@ class Patch(Operation[PatchPlan, Patched]):
         context.lock_hosts([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
         self._refuse_unsafe(batch.turns, context)
         return batch.take_turns(servers)
+
+
+def _list_moved_apps(plan: PatchPlan, occupancy: Occupancy) -> set[str]:
+    """Return the ids of the apps and pods that have lost an instance on one of the plan's hosts.
+
+    What an interrupted run has moved is unknown, so after such a run all apps count.
+    """
+    if plan.is_resumed:
+        return set(occupancy.workloads)
+    running = {instance.task for app in occupancy.workloads.values() for instance in app.active}
+    moves = (move for planned in plan.turns if planned.moves for move in planned.moves.moves)
+    return {move.app for move in moves if not running.issuperset(move.tasks)}
 
 
 def _format_positions(done: int, count: int) -> str:

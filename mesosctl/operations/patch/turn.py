@@ -38,10 +38,6 @@ REQUEST_REBOOT = Command(
 )
 """The command that marks a host as still having to reboot, by creating an empty marker file."""
 _UPDATES_STEP = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.make_updates_resource(*given)])
-_FORGET_DRAIN = Command(
-    name="end of the drain", check=f"[ ! -e {needs.DRAIN_MARKER} ]", apply=f"rm {needs.DRAIN_MARKER}"
-)
-"""The command that deletes the marker file of a drain."""
 
 
 def apply_quietly(context: ClusterWriter, command: Command) -> None:
@@ -54,6 +50,20 @@ def apply_quietly(context: ClusterWriter, command: Command) -> None:
             context.action, run.hosts, lambda host: run.apply(host, context.action, [command], APPLY, unlock=False)
         )
     raise_if_failed(run.report, FAILURE_ADVICE)
+
+
+def record_drain(context: ClusterWriter, hosts: Sequence[Host]) -> None:
+    """Write the marker file which says that this command has taken the agents of these hosts out of service."""
+    write = f"mkdir -p {STATE_DIR} && echo {context.action} >{needs.DRAIN_MARKER}"
+    command = Command(name="record of the drain", check=f"[ -s {needs.DRAIN_MARKER} ]", apply=write)
+    apply_quietly(context.on(*hosts), command)
+
+
+def forget_drain(context: ClusterWriter, hosts: Sequence[Host]) -> None:
+    """Delete the marker file that `record_drain` has written."""
+    marker = needs.DRAIN_MARKER
+    command = Command(name="end of the drain", check=f"[ ! -e {marker} ]", apply=f"rm {marker}")
+    apply_quietly(context.on(*hosts), command)
 
 
 def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: float) -> status.ClusterStatus:
@@ -155,9 +165,7 @@ class Batch:
             if agent and not agent.deactivated:
                 in_service.append(host)
         if in_service:
-            write = f"mkdir -p {STATE_DIR} && echo {self.context.action} >{needs.DRAIN_MARKER}"
-            record = Command(name="record of the drain", check=f"[ -s {needs.DRAIN_MARKER} ]", apply=write)
-            apply_quietly(self.context.on(*in_service), record)
+            record_drain(self.context, in_service)
 
         # Before the first agent is drained, deactivate the others, so that no task moves within the batch.
         for host, _ in plans[1:]:
@@ -173,7 +181,7 @@ class Batch:
             with drain.open_drain(self.context, host) as draining:
                 draining.undo()
             self.context.record_change("agent reactivated", host.name)
-        apply_quietly(self.context.on(*hosts), _FORGET_DRAIN)
+        forget_drain(self.context, hosts)
 
     def _reboot_hosts(self, hosts: Sequence[Host]) -> None:
         """Reboot the hosts, and wait until they answer again. Raises MesosctlError on timeout."""
