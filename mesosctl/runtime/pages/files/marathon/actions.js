@@ -4,6 +4,8 @@ import { h, number } from "../ui.js";
 import { appPath, change, groupLink, linkTo, parent, podPath, read } from "./api.js";
 import { ask, show } from "./dialog.js";
 import { definition } from "./definition.js";
+import { mark } from "./fields.js";
+import { createNumberInput, parseNumber } from "./inputs.js";
 import { isAccepted, judge, verdictView } from "./verdict.js";
 
 /** Waits for the request, tells the user, and shows the result. */
@@ -17,19 +19,29 @@ const setInstances = (app, id, instances, force, text) => done(app, text, change
 
 export const scale = (app, { id, instances }) => scaled(id, instances, (wanted, force) => setInstances(app, id, wanted, force, `Scaling ${id} to ${wanted}.`));
 
-export const scalePod = (app, pod) => scaled(pod.id, pod.scaling.instances, (instances, force) =>
-  done(app, `Scaling ${pod.id} to ${instances}.`, change("PUT", podPath(pod.id), { body: { ...definition(pod), scaling: { ...pod.scaling, instances } }, force })));
+/** A pod can only be replaced as a whole. It is read again, so that a change since the dialog opened is not undone. */
+export const scalePod = (app, { id, scaling }) => scaled(id, scaling.instances, async (instances, force) => {
+  const pod = await read(podPath(id));
+  await done(app, `Scaling ${id} to ${instances}.`, change("PUT", podPath(id), { body: { ...definition(pod), scaling: { ...pod.scaling, instances } }, force }));
+});
 
-function scaled(id, instances, act) {
-  const field = h("input", { id: "instances", type: "number", min: 0, step: 1, value: instances, autofocus: true });
-  show({
-    title: `Scale ${id}`,
-    label: "Scale",
-    size: "small",
-    body: h("p", {}, h("label", { for: "instances" }, "Instances"), field),
-    ready: () => /^\d+$/.test(field.value),
-    act: (force) => act(Number(field.value), force),
+const scaled = (id, instances, act) => askToScale({
+  title: `Scale ${id}`, label: "Instances", initial: instances, whole: true, findMistake: (value) => (value < 0 ? "must be at least 0" : null), act,
+});
+
+/** Asks for a number, and calls `act(number, force)`. `findMistake(number)` says why a number is out of range. */
+function askToScale({ title, label, initial, whole, findMistake, act }) {
+  const input = createNumberInput({ id: "amount", value: initial, autofocus: true }, whole);
+  const box = h("div", { class: "field" }, h("label", { for: "amount" }, label), input);
+  let amount = initial;
+  input.addEventListener("input", () => {
+    const parsed = parseNumber(input.value, { whole });
+    const mistake = parsed.mistake ?? findMistake(parsed.value);
+    amount = mistake ? undefined : parsed.value;
+    mark(box, mistake ? [mistake] : []);
   });
+  show({ title, label: "Scale", size: "small", body: box, ready: () => amount !== undefined, act: (force) => act(amount, force) });
+  input.select();
 }
 
 export function suspend(app, { id, instances }) {
@@ -153,14 +165,13 @@ export function createGroup(app, group) {
 }
 
 export function scaleGroup(app, id) {
-  const field = h("input", { id: "factor", type: "number", min: 0, step: "any", value: 2, autofocus: true });
-  show({
+  askToScale({
     title: `Scale all apps of ${id}`,
-    label: "Scale",
-    size: "small",
-    body: h("p", {}, h("label", { for: "factor" }, "Factor"), field),
-    ready: () => Number(field.value) > 0,
-    act: (force) => done(app, `Scaling the apps of ${id} by ${field.value}.`, change("PUT", `v2/groups${id}`, { body: { scaleBy: Number(field.value) }, force })),
+    label: "Factor",
+    initial: 2,
+    whole: false,
+    findMistake: (factor) => (factor <= 0 ? "must be more than 0" : null),
+    act: (factor, force) => done(app, `Scaling the apps of ${id} by ${factor}.`, change("PUT", `v2/groups${id}`, { body: { scaleBy: factor }, force })),
   });
 }
 

@@ -5,9 +5,10 @@ import { h } from "../ui.js";
 import { appPath, change, plain, podPath, read, Refused, to } from "./api.js";
 import { show, STAY } from "./dialog.js";
 import { diff } from "./diff.js";
-import { place } from "./fields.js";
+import { listMistakes, place } from "./fields.js";
 import { Form } from "./form.js";
 import { definition as given } from "./definition.js";
+import { isEqual, merge } from "./merge.js";
 import { isAccepted, judge, verdictView } from "./verdict.js";
 
 const TAB = "  ";
@@ -36,6 +37,8 @@ const POD = {
 };
 const text = (definition) => JSON.stringify(definition, null, TAB.length);
 
+const askToCorrect = (count) => (count === 1 ? "Please correct the field below." : `Please correct ${count} fields below.`);
+
 /** The parsed JSON as `value`, or the error as `wrong`. */
 function parsed(source) {
   try {
@@ -54,8 +57,9 @@ export const edit = (app, shown, group = "/") => editor(app, APP, shown, group);
 export const editPod = (app, shown, group = "/") => editor(app, POD, shown, group);
 
 function editor(app, kind, shown, group) {
-  const before = text(shown ? given(shown) : kind.fresh(group));
-  let definition = JSON.parse(before);
+  /** The definition without the user's changes. */
+  let base = shown ? given(shown) : kind.fresh(group);
+  let definition = structuredClone(base);
   let version = shown?.version;
   let form = null;
   let asForm = kind.form;
@@ -79,11 +83,19 @@ function editor(app, kind, shown, group) {
 
   const readable = () => asForm || !unread.textContent;
 
+  /** Moves the focus to the first mistake that the form has found by itself, and returns how many there are. */
+  function focusMistake() {
+    const mistakes = asForm ? listMistakes(form.root) : [];
+    mistakes[0]?.querySelector("input, textarea").focus();
+    return mistakes.length;
+  }
+
   function turn(wanted, focus = false) {
     if (wanted !== asForm && !readable()) {
       area.focus();
       return;
     }
+    if (form && focusMistake()) return;
     asForm = wanted;
     tabs.forEach((tab, index) => {
       tab.setAttribute("aria-selected", String((index === 0) === asForm));
@@ -131,8 +143,7 @@ function editor(app, kind, shown, group) {
     const left = complain();
     const here = asForm ? details.length > left.length : details.length > 0;
     if (!here) return false;
-    const count = details.length === 1 ? "Please correct the field below." : `Please correct ${details.length} fields below.`;
-    say([asForm ? count : "Please correct the definition.", ...left.map((each) => `${each.path}: ${each.errors.map(plain).join("; ")}`)].join("\n"));
+    say([asForm ? askToCorrect(details.length) : "Please correct the definition.", ...left.map((each) => `${each.path}: ${each.errors.map(plain).join("; ")}`)].join("\n"));
     panel.querySelector("[aria-invalid]:not(:disabled), .wrong ~ input, .row:has(> .wrong) input")?.focus();
     return true;
   }
@@ -146,26 +157,36 @@ function editor(app, kind, shown, group) {
     (reviewing ? changes : panel.querySelector("input:not(:disabled), textarea"))?.focus();
   }
 
+  /** Applies the user's changes to a version that somebody else has deployed meanwhile, so that theirs are not undone. */
+  function rebase(current) {
+    definition = structuredClone(merge(base, definition, given(current)));
+    base = given(current);
+    version = current.version;
+    turn(asForm);
+  }
+
   /** Whether the user has seen the verdict, and the differences from the current version. Throws once if someone else has changed that. */
   async function reviewed(id) {
     const current = shown && (await kind.current(id));
     const isOvertaken = Boolean(current) && current.version !== version;
     if (reviewing && !isOvertaken) return true;
+    if (isOvertaken) rebase(current);
     const verdict = await judge({ [kind.link]: [{ ...definition, id }], createOnly: !shown });
     review([...verdictView(verdict), ...(current ? [h("p", { class: "quiet" }, "From the current version (−) to yours (+)"), diff(current, definition)] : [])]);
     if (!isOvertaken) return false;
-    version = current.version;
-    throw new Error(`Someone else changed ${id} at ${new Date(version).toLocaleString()}. The differences below include overwriting their change.`);
+    throw new Error(`Someone else changed ${id} at ${new Date(version).toLocaleString()}. Their change is kept, except where the differences below overwrite it.`);
   }
 
   async function save(force) {
     details = [];
     complain();
-    const body = definition;
-    const id = shown?.id ?? `/${String(body.id).replace(/^\/+|\/+$/g, "")}`;
-    if (!force && !(await reviewed(id))) return STAY;
-    if (shown) await change("PUT", kind.path(id), { body, query: kind.query, force });
-    else await change("POST", kind.list, { body, force });
+    const mistakes = focusMistake();
+    if (mistakes) throw new Error(askToCorrect(mistakes));
+
+    const id = shown?.id ?? `/${String(definition.id).replace(/^\/+|\/+$/g, "")}`;
+    if (!(await reviewed(id))) return STAY;
+    if (shown) await change("PUT", kind.path(id), { body: definition, query: kind.query, force });
+    else await change("POST", kind.list, { body: definition, force });
     app.say(shown ? `Deploying the new version of ${id}.` : `Deploying ${id}.`);
     if (shown) await app.again();
     else location.hash = to(kind.link, id);
@@ -186,7 +207,7 @@ function editor(app, kind, shown, group) {
     act: save,
     wrong,
     ready: () => readable() && isAccepted(changes) && (Boolean(shown) || /[^/]$/.test(String(definition.id ?? ""))),
-    leave: () => (area.isConnected && unread.textContent) || text(definition) !== before ? "You have unsaved changes." : true,
+    leave: () => (area.isConnected && unread.textContent) || !isEqual(definition, base) ? "You have unsaved changes." : true,
   });
   panel.querySelector("input:not(:disabled), textarea")?.focus();
 }

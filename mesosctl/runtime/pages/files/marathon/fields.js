@@ -3,6 +3,7 @@
 
 import { h } from "../ui.js";
 import { plain } from "./api.js";
+import { createNumberInput, createTextInput, parseNumber } from "./inputs.js";
 
 const keys = (path) => [...path.matchAll(/[^/()]+/g)].map(([key]) => (/^\d+$/.test(key) ? Number(key) : key));
 
@@ -44,27 +45,52 @@ function labelled(label, input, path, { hint = null, className = "field" } = {})
   return h("div", { class: className, "data-path": path }, name, check ? null : input, hint ? h("small", { class: "quiet" }, hint) : null);
 }
 
-/** The input as a JSON value. An invalid number stays text, which Marathon then rejects. */
-function typed(input) {
-  if (input.type === "checkbox") return input.checked || undefined;
-  if (input.value === "") return input.validity.badInput ? "" : undefined;
-  return input.type === "number" ? Number(input.value) : input.value;
+/** Shows a mistake that the form finds by itself at a field or a row, or removes it. `listMistakes` finds it there. */
+function setMistake(place, mistake) {
+  if (mistake) place.dataset.mistake = mistake;
+  else delete place.dataset.mistake;
+  mark(place, mistake ? [mistake] : []);
 }
 
-/** A field for the value at a path of `form.definition`. `form.changed()` is called when it changes. */
-export function field(form, label, path, { kind = "text", hint, className, multiline = false, disabled = false, placeholder = null, list = null } = {}) {
-  const value = valueAt(form.definition, path);
-  const text = value === undefined || value === null ? "" : String(value);
-  const common = { disabled, placeholder, autocomplete: "off", spellcheck: "false", input: () => { setAt(form.definition, path, typed(input)); form.changed(); } };
+/** Returns the fields and rows that have to be corrected before the definition is used. */
+export const listMistakes = (root) => [...root.querySelectorAll("[data-mistake]")];
+
+const textAt = (form, path) => String(valueAt(form.definition, path) ?? "");
+
+function store(form, path, value) {
+  setAt(form.definition, path, value);
+  form.changed();
+}
+
+/** A field for the value at a path of `form.definition`. An empty text removes the value, unless `keepsEmpty` is set. */
+export function field(form, label, path, { kind = "text", hint, className, multiline = false, keepsEmpty = false, disabled = false, placeholder = null, list = null } = {}) {
+  const text = textAt(form, path);
+  const storeText = (typed) => store(form, path, typed === "" && !keepsEmpty ? undefined : typed);
   let input;
   if (list) {
     const chosen = text || placeholder;
-    input = h("select", common, list.map(([each, words]) => h("option", { value: each, selected: each === chosen }, words)));
+    input = h("select", { input: () => storeText(input.value) }, list.map(([each, words]) => h("option", { value: each, selected: each === chosen }, words)));
     if (!list.some(([each]) => each === chosen)) input.append(h("option", { value: text, selected: true }, text || "–"));
-  } else if (multiline) input = h("textarea", { ...common, rows: 2 }, text);
-  else if (kind === "check") input = h("input", { ...common, type: "checkbox", checked: value === true });
-  else input = h("input", { ...common, type: kind, step: kind === "number" ? "any" : null, value: text });
+  } else if (kind === "check") {
+    input = h("input", { type: "checkbox", checked: valueAt(form.definition, path) === true, input: () => store(form, path, input.checked || undefined) });
+  } else {
+    input = createTextInput(text, storeText, { multiline, disabled, placeholder });
+  }
   return labelled(label, input, path, { hint, className });
+}
+
+/** A field for a number. Anything else is a mistake, and stays in the definition as text, so that a redraw keeps it. */
+export function numberField(form, label, path, { whole = true, unit = null, placeholder = null } = {}) {
+  const input = createNumberInput({ value: textAt(form, path), placeholder }, whole);
+  const box = labelled(label, input, path, { className: "field short" });
+  const parse = () => parseNumber(input.value, { whole, unit });
+  input.addEventListener("input", () => {
+    const { value, mistake } = parse();
+    setMistake(box, mistake);
+    store(form, path, mistake ? input.value : value);
+  });
+  setMistake(box, parse().mistake);
+  return box;
 }
 
 /** A choice that does more than set a value: `chosen(value)`. */
@@ -81,29 +107,32 @@ export function pairs(form, path, words) {
   const list = Object.entries(valueAt(form.definition, path) ?? {});
   const box = h("div", { class: "rows", "data-path": path });
 
+  /** Marks the rows that an object cannot hold: they would be lost, or would replace another row. */
+  function check() {
+    for (const [index, each] of [...box.querySelectorAll(".row")].entries()) {
+      const [key, value] = list[index];
+      each.dataset.path = `${path}(${key})`;
+      if (key === "") setMistake(each, value === "" ? null : "needs a name");
+      else setMistake(each, list.findIndex(([other]) => other === key) < index ? `another ${words} has this name` : null);
+    }
+  }
+
   function keep() {
     const named = list.filter(([key]) => key !== "");
-    setAt(form.definition, path, named.length ? Object.fromEntries(named) : undefined);
-    for (const [index, each] of [...box.querySelectorAll(".row")].entries()) {
-      const again = list.findIndex(([key]) => key !== "" && key === list[index][0]) !== index && list[index][0] !== "";
-      mark(each, again ? ["Duplicate name: only this value is used."] : []);
-    }
-    form.changed();
+    check();
+    store(form, path, named.length ? Object.fromEntries(named) : undefined);
   }
 
   function draw(focus = false) {
     const cells = (pair, index) => {
-      const [key, value] = pair;
-      const input = (label, place, text) => h("input", {
-        "aria-label": `${label} of ${words} ${index + 1}`, placeholder: label, autocomplete: "off", spellcheck: "false", value: text,
-        input: (event) => { pair[place] = event.target.value; keep(); },
+      const input = (label, place, multiline) => createTextInput(pair[place], (text) => { pair[place] = text; keep(); }, {
+        "aria-label": `${label} of ${words} ${index + 1}`, placeholder: label, multiline,
       });
-      const content = typeof value === "string" ? input("Value", 1, value) : h("code", {}, JSON.stringify(value));
-      const made = row([input("Name", 0, key), content], () => { list.splice(index, 1); keep(); draw(); }, `Remove ${words} ${index + 1}`);
-      made.dataset.path = `${path}(${key})`;
-      return made;
+      const content = typeof pair[1] === "string" ? input("Value", 1, true) : h("code", {}, JSON.stringify(pair[1]));
+      return row([input("Name", 0, false), content], () => { list.splice(index, 1); draw(); keep(); }, `Remove ${words} ${index + 1}`);
     };
     box.replaceChildren(...list.map(cells), h("button", { type: "button", click: () => { list.push(["", ""]); draw(true); } }, `Add ${words}`));
+    check();
     if (focus) box.querySelector(".row:last-of-type input").focus();
     else if (box.contains(document.activeElement) === false && box.isConnected) box.lastChild.focus();
   }
@@ -112,22 +141,24 @@ export function pairs(form, path, words) {
   return box;
 }
 
-/** A list whose items have several fields. `make()` gives a new item, `cells(path, index)` its fields. */
-export function rows(form, path, words, make, cells) {
+/**
+ * A list whose items have several fields. `make()` gives a new item, `cells(path, index)` its fields.
+ * The list is removed with its last item, unless `keepsEmpty` is set.
+ */
+export function rows(form, path, words, make, cells, { keepsEmpty = false } = {}) {
   const list = valueAt(form.definition, path) ?? [];
   const redraw = (index) => {
     form.changed();
     form.draw();
-    // Without its last port, a definition from before 1.5 has the list in the current place.
-    const box = form.root.querySelector(`[data-path="${CSS.escape(path)}"]`) ?? form.root.querySelector('[data-path="/container/portMappings"]');
-    (box.querySelectorAll(".row")[index]?.querySelector("input, select") ?? box.querySelector("button:last-child")).focus();
+    const box = form.root.querySelector(`[data-path="${CSS.escape(path)}"]`);
+    (box.querySelectorAll(".row")[index]?.querySelector("input, select, textarea") ?? box.querySelector(":scope > button")).focus();
   };
   const add = () => {
     setAt(form.definition, path, [...list, make()]);
     redraw(list.length);
   };
   const remove = (index) => {
-    setAt(form.definition, path, list.length > 1 ? list.filter((_, each) => each !== index) : undefined);
+    setAt(form.definition, path, list.length > 1 || keepsEmpty ? list.filter((_, each) => each !== index) : undefined);
     redraw(Infinity);
   };
   return h("div", { class: "rows", "data-path": path },
@@ -162,8 +193,9 @@ const current = (path) => path.replace("/docker/portMappings", "/portMappings");
 
 /** Shows each of Marathon's details at its field, row or list. Returns those without a place in the form. */
 export function place(root, details) {
-  const places = new Map([...root.querySelectorAll("[data-path]")].map((each) => [current(each.dataset.path), each]));
-  for (const each of places.values()) mark(each, []);
+  const all = [...root.querySelectorAll("[data-path]")];
+  const places = new Map(all.map((each) => [current(each.dataset.path), each]));
+  for (const each of all) setMistake(each, each.dataset.mistake);
   const messages = new Map();
   const left = [];
   for (const { path, errors } of details) {

@@ -1,7 +1,8 @@
 // The form of an app: the fields that most apps need. It leaves all others as they are.
 
 import { h } from "../ui.js";
-import { choice, field, pairs, rows, setAt, valueAt } from "./fields.js";
+import { choice, field, numberField, pairs, rows, setAt, valueAt } from "./fields.js";
+import { isEqual } from "./merge.js";
 
 const ENGINES = [["", "None: a command on the host"], ["DOCKER", "Docker image, run by Docker"], ["MESOS", "Docker image, run by Mesos"]];
 const NETWORKS = [["host", "Host: the agent's ports"], ["container/bridge", "Bridge: container ports, mapped to the host"], ["container", "Container: a named network"]];
@@ -11,10 +12,15 @@ const PROTOCOLS = [["tcp", "tcp"], ["udp", "udp"], ["udp,tcp", "udp, tcp"]];
 const CHECKS = ["HTTP", "HTTPS", "TCP", "COMMAND", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP"].map((each) => [each, each]);
 const OPERATORS = ["UNIQUE", "CLUSTER", "GROUP_BY", "LIKE", "UNLIKE", "MAX_PER", "IS"].map((each) => [each, each]);
 
-const number = { kind: "number", className: "field short" };
+/** The fields that a choice of the network or the container type converts, and those that a check's protocol does. */
+const CONTAINER_FIELDS = ["container", "networks", "portDefinitions", "ports"];
+const CHECK_FIELDS = ["protocol", "command", "host", "path", "port", "portIndex"];
+
 const short = { className: "field short" };
 
 const mode = (definition) => definition.networks?.[0]?.mode ?? (definition.networks?.[0] ? "container" : (OLD_NETWORKS[definition.container?.docker?.network] ?? "host"));
+
+const engineOf = (definition) => (definition.container?.docker ? (definition.container.type ?? "DOCKER") : "");
 
 const newMapping = () => ({ containerPort: 80, hostPort: 0, protocol: "tcp" });
 
@@ -32,7 +38,7 @@ function network(definition, wanted) {
   delete definition.ports;
   setAt(definition, "/networks", [wanted === "container" ? { mode: wanted, name: "" } : { mode: wanted }]);
   if (wanted === "host") {
-    if (ports.length) definition.portDefinitions = ports.map((port) => common(port, { port: port.servicePort ?? port.port ?? 0 }));
+    definition.portDefinitions = ports.map((port) => common(port, { port: port.servicePort ?? port.port ?? 0 }));
     if (Object.keys(definition.container ?? {}).join() === "type") delete definition.container;
   } else if (ports.length || wanted === "container/bridge") {
     const mapped = !ports.length ? [newMapping()] : ports.map((port) => common(port, { containerPort: port.containerPort ?? 0, hostPort: port.hostPort ?? 0, servicePort: port.servicePort ?? port.port ?? 0 }));
@@ -53,6 +59,27 @@ function engine(definition, wanted) {
   else delete definition.container;
 }
 
+/** Changes a health check's protocol, and removes the fields that the new one does not have. */
+function changeProtocol(check, wanted) {
+  check.protocol = wanted;
+  if (!/HTTPS?$/.test(wanted)) for (const name of ["host", "path"]) delete check[name];
+  if (wanted === "COMMAND") {
+    for (const name of ["portIndex", "port"]) delete check[name];
+    return;
+  }
+  delete check.command;
+  if (check.port === undefined) check.portIndex ??= 0;
+}
+
+const copyFields = (holder, names) => structuredClone(Object.fromEntries(names.map((name) => [name, holder[name]])));
+
+function restoreFields(holder, fields) {
+  for (const [name, value] of Object.entries(structuredClone(fields))) {
+    if (value === undefined) delete holder[name];
+    else holder[name] = value;
+  }
+}
+
 export class Form {
   /** `editing` an existing app fixes its id. `changed` is called after each change of the definition. */
   constructor(definition, editing, changed) {
@@ -60,37 +87,59 @@ export class Form {
     this.editing = editing;
     this.changed = changed;
     this.root = h("div", { class: "form" });
+    /** By the path of each converting choice: its `original` value, and the fields `before` and `after` the conversion. */
+    this.conversions = new Map();
+    // These outlive redraws, because they can have rows that the definition cannot hold, such as one without a name.
+    this.variables = pairs(this, "/env", "variable");
+    this.labels = pairs(this, "/labels", "label");
     this.draw();
+  }
+
+  /**
+   * Returns a choice that rewrites the fields `names` of `holder` by calling `convert(holder, value)`.
+   *
+   * A conversion drops what the new value has no use for, and the arrow keys choose every value on their way. So each
+   * conversion starts from the original fields, unless the user has edited the result of the last one.
+   */
+  convertingChoice(label, path, values, value, { holder, names, convert }) {
+    return choice(label, path, values, value, (wanted) => {
+      const fields = copyFields(holder, names);
+      const last = this.conversions.get(path);
+      const { original, before } = last?.holder === holder && isEqual(last.after, fields) ? last : { original: value, before: fields };
+      restoreFields(holder, before);
+      if (wanted !== original) convert(holder, wanted);
+      this.conversions.set(path, { holder, original, before, after: copyFields(holder, names) });
+
+      this.changed();
+      this.draw();
+      this.root.querySelector(`[data-path="${CSS.escape(path)}"] select`).focus();
+    });
   }
 
   draw() {
     const { definition } = this;
-    const used = definition.container?.docker ? (definition.container.type ?? "DOCKER") : "";
-    const again = (change) => (value) => {
-      change(definition, value);
-      this.changed();
-      const label = document.activeElement.closest("[data-path]")?.dataset.path;
-      this.draw();
-      this.root.querySelector(`[data-path="${CSS.escape(label ?? "/id")}"] select`)?.focus();
-    };
+    const used = engineOf(definition);
     const section = (title, ...content) => h("fieldset", {}, h("legend", {}, title), content);
     this.root.replaceChildren(
       section("General",
         field(this, "Id", "/id", { disabled: this.editing, hint: this.editing ? null : "Lower-case letters, digits, dots and dashes; slashes for groups." }),
         field(this, "Command", "/cmd", { multiline: true, hint: "Run by a shell. Optional for an image with its own command." }),
+        rows(this, "/args", "argument", () => "", (path, index) => field(this, `Argument ${index + 1}`, path, {
+          multiline: true, keepsEmpty: true, hint: index ? null : "Arguments are used instead of a command, and without a shell.",
+        })),
         h("div", { class: "grid" },
-          field(this, "Instances", "/instances", { ...number, placeholder: "1" }),
-          field(this, "CPUs", "/cpus", { ...number, placeholder: "1" }),
-          field(this, "Memory (MiB)", "/mem", { ...number, placeholder: "128" }),
-          field(this, "Disk (MiB)", "/disk", { ...number, placeholder: "0" }))),
+          numberField(this, "Instances", "/instances", { placeholder: "1" }),
+          numberField(this, "CPUs", "/cpus", { whole: false, placeholder: "1" }),
+          numberField(this, "Memory (MiB)", "/mem", { whole: false, unit: "MiB", placeholder: "128" }),
+          numberField(this, "Disk (MiB)", "/disk", { whole: false, unit: "MiB", placeholder: "0" }))),
       section("Container",
-        choice("Container type", "/container/type", ENGINES, used, again(engine)),
+        this.convertingChoice("Container type", "/container/type", ENGINES, used, { holder: definition, names: CONTAINER_FIELDS, convert: engine }),
         used ? field(this, "Image", "/container/docker/image", { placeholder: "registry/name:tag" }) : null,
         used ? field(this, "Pull the image for every instance", "/container/docker/forcePullImage", { kind: "check" }) : null,
         used === "DOCKER" ? field(this, "Privileged", "/container/docker/privileged", { kind: "check" }) : null),
-      section("Network and ports", this.network(again)),
-      section("Environment", pairs(this, "/env", "variable")),
-      section("Labels", pairs(this, "/labels", "label")),
+      section("Network and ports", this.network()),
+      section("Environment", this.variables),
+      section("Labels", this.labels),
       section("Health checks", rows(this, "/healthChecks", "health check", () => ({ protocol: "HTTP", path: "/", portIndex: 0 }), (path, index) => this.healthCheck(path, index))),
       section("Constraints", rows(this, "/constraints", "constraint", () => ["hostname", "UNIQUE"], (path) => [
         field(this, "Field", `${path}/0`, { ...short, placeholder: "hostname, @zone, an attribute" }),
@@ -98,22 +147,23 @@ export class Form {
         field(this, "Value", `${path}/2`, short)])));
   }
 
-  network(again) {
+  network() {
     const { definition } = this;
     const used = mode(definition);
     const path = portsPath(definition);
     const host = used === "host";
     return [
-      choice("Network", "/networks(0)/mode", NETWORKS, used, again(network)),
+      this.convertingChoice("Network", "/networks(0)/mode", NETWORKS, used, { holder: definition, names: CONTAINER_FIELDS, convert: network }),
       used === "container" ? field(this, "Network name", "/networks(0)/name") : null,
       host ? field(this, "Require these host ports", "/requirePorts", { kind: "check", hint: "Otherwise free ports are assigned, and these are used as service ports." }) : null,
+      // Marathon would give a port to an app without this list.
       rows(this, path, "port", () => (host ? { port: 0, protocol: "tcp" } : newMapping()), (at) => [
-        host ? field(this, "Port (0: any)", `${at}/port`, number) : [
-          field(this, "Container port", `${at}/containerPort`, number),
-          field(this, "Host (0: any)", `${at}/hostPort`, number),
-          field(this, "Service port", `${at}/servicePort`, { ...number, placeholder: "any" })],
+        host ? numberField(this, "Port (0: any)", `${at}/port`) : [
+          numberField(this, "Container port", `${at}/containerPort`),
+          numberField(this, "Host (0: any)", `${at}/hostPort`),
+          numberField(this, "Service port", `${at}/servicePort`, { placeholder: "any" })],
         field(this, "Name", `${at}/name`, short),
-        field(this, "Protocol", `${at}/protocol`, { ...short, list: PROTOCOLS, placeholder: "tcp" })]),
+        field(this, "Protocol", `${at}/protocol`, { ...short, list: PROTOCOLS, placeholder: "tcp" })], { keepsEmpty: true }),
     ];
   }
 
@@ -121,28 +171,16 @@ export class Form {
     const check = valueAt(this.definition, path);
     const command = check.protocol === "COMMAND";
     const web = /HTTPS?$/.test(check.protocol ?? "HTTP");
-    const protocol = choice("Protocol", `${path}/protocol`, CHECKS, check.protocol ?? "HTTP", (value) => {
-      check.protocol = value;
-      if (value === "COMMAND") for (const name of ["host", "path", "portIndex", "port"]) delete check[name];
-      else {
-        delete check.command;
-        if (check.port === undefined) check.portIndex ??= 0;
-        if (!/HTTPS?$/.test(value)) for (const name of ["host", "path"]) delete check[name];
-      }
-      this.changed();
-      this.draw();
-      this.root.querySelector(`[data-path="${CSS.escape(`${path}/protocol`)}"] select`).focus();
-    });
     return [
-      protocol,
-      command ? field(this, "Command", `${path}/command/value`) : null,
+      this.convertingChoice("Protocol", `${path}/protocol`, CHECKS, check.protocol ?? "HTTP", { holder: check, names: CHECK_FIELDS, convert: changeProtocol }),
+      command ? field(this, "Command", `${path}/command/value`, { multiline: true }) : null,
       web ? field(this, "Path", `${path}/path`, { ...short, placeholder: "/" }) : null,
       web ? field(this, "Host header", `${path}/host`, short) : null,
-      command ? null : check.port === undefined ? field(this, "Port index", `${path}/portIndex`, number) : field(this, "Port", `${path}/port`, number),
-      field(this, "Grace (s)", `${path}/gracePeriodSeconds`, { ...number, placeholder: "300" }),
-      field(this, "Every (s)", `${path}/intervalSeconds`, { ...number, placeholder: "60" }),
-      field(this, "Timeout (s)", `${path}/timeoutSeconds`, { ...number, placeholder: "20" }),
-      field(this, "Failures", `${path}/maxConsecutiveFailures`, { ...number, placeholder: "3" }),
+      command ? null : check.port === undefined ? numberField(this, "Port index", `${path}/portIndex`) : numberField(this, "Port", `${path}/port`),
+      numberField(this, "Grace (s)", `${path}/gracePeriodSeconds`, { unit: "seconds", placeholder: "300" }),
+      numberField(this, "Every (s)", `${path}/intervalSeconds`, { unit: "seconds", placeholder: "60" }),
+      numberField(this, "Timeout (s)", `${path}/timeoutSeconds`, { unit: "seconds", placeholder: "20" }),
+      numberField(this, "Failures", `${path}/maxConsecutiveFailures`, { placeholder: "3" }),
     ];
   }
 }
