@@ -5,6 +5,7 @@ import { kill } from "./actions.js";
 import { to } from "./api.js";
 import { mayChange } from "./login.js";
 import { button, crumbs, isHttpName, masterLink, moment, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
+import { drawUsagePlots } from "./plots.js";
 import { loadSubject } from "./subject.js";
 import { usageColumns } from "./usage.js";
 
@@ -14,7 +15,7 @@ const marked = new Map();
 /** Whether a version has the current configuration. Scaling makes a new version, too. */
 const isCurrent = (app, version) => version >= (app.versionInfo?.lastConfigChangeAt ?? app.version);
 
-/** The table of an app's instances. */
+/** The table of an app's instances, and the plots of those that match its filter. */
 export function appInstances(app, subject) {
   const shown = subject.spec;
   const chosen = marked.get(shown.id) ?? new Set();
@@ -47,6 +48,7 @@ export function appInstances(app, subject) {
   return [
     table(app, "instances", columns, tasks, { text, empty: shown.instances ? "No instances running." : "Suspended (scaled to 0)." }),
     killed.length ? h("div", { class: "tools selection" }, button(`Kill ${killed.length} selected`, "kill", () => kill(app, shown.id, killed, () => killed.forEach((id) => chosen.delete(id))), { kind: "danger" })) : null,
+    drawUsagePlots(subject, visible.filter ? visible.found.map((task) => task.id) : null),
   ];
 }
 

@@ -4,6 +4,7 @@ import { ago, h, state, table } from "../ui.js";
 import { killPod } from "./actions.js";
 import { mayChange } from "./login.js";
 import { button, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
+import { drawUsagePlots } from "./plots.js";
 import { usageColumns } from "./usage.js";
 
 const endpoints = (instance, container) => container.endpoints.filter((each) => each.allocatedHostPort).map((each) => portLink(instance.agentHostname, each.allocatedHostPort, each.name));
@@ -19,7 +20,7 @@ const files = (subject, { instance, container }) => taskLinks(subject, instance.
 export function podInstances(app, subject) {
   const { id, spec, instances } = subject;
   const of = (cell) => (row) => (row.first ? cell(row.instance) : null);
-  return table(app, "instances", [
+  const list = table(app, "instances", [
     ["Instance", of((each) => h("span", { class: "id", title: each.id }, shortId(each.id)))],
     ["Status", of((each) => status(each.status.toLowerCase()))],
     ["Host", of((each) => each.agentHostname ?? "–")],
@@ -31,4 +32,5 @@ export function podInstances(app, subject) {
     ["", (row) => files(subject, row)],
     ["", of((each) => (mayChange(id) ? button("Kill", `kill-${each.id}`, () => killPod(app, id, each.id), { kind: "danger", description: `Kill ${each.id}` }) : null))],
   ], rows(instances), { empty: spec.scaling.instances ? "No instances running." : "Suspended (scaled to 0)." });
+  return [list, drawUsagePlots(subject)];
 }
