@@ -5,6 +5,7 @@ import { mainUrl, shortUrl } from "./access.js";
 import { createGroup, destroyGroup, scaleGroup } from "./actions.js";
 import { below, groupLink, linkTo, name, parent, read } from "./api.js";
 import { edit, editPod } from "./editor.js";
+import { drawFoundJobs, loadSearchableJobs } from "./jobs.js";
 import { creatableIn, mayChange } from "./login.js";
 import { button, crumbs, healthBar, healthOf, labelLinks, sentence, standing, status, STATUSES } from "./parts.js";
 import { matches } from "./search.js";
@@ -25,23 +26,26 @@ const tree = (group) => [group, ...(group.groups ?? []).flatMap(tree)];
 
 export const apps = {
   async load() {
-    const [{ apps }, root, pods] = await Promise.all([read("v2/apps", { embed: "apps.diagnosis" }), read("v2/groups", { embed: "group.groups" }), read("v2/pods/::status")]);
+    const [{ apps }, root, pods, jobs] = await Promise.all([read("v2/apps", { embed: "apps.diagnosis" }), read("v2/groups", { embed: "group.groups" }), read("v2/pods/::status"), loadSearchableJobs()]);
     const rows = [...apps.map((app) => listed(app, app.diagnosis)), ...pods.map((pod) => listed(pod.spec, pod.diagnosis))];
-    return { rows: rows.sort((one, other) => (one.id < other.id ? -1 : 1)), groups: tree(root).map((group) => group.id) };
+    return { rows: rows.sort((one, other) => (one.id < other.id ? -1 : 1)), groups: tree(root).map((group) => group.id), jobs };
   },
 
   draw(app, data, group = "/") {
     if (!data.groups.includes(group)) return [crumbs(group), h("p", {}, `There is no group ${group}. `, h("a", { href: "#/" }, "Back to all applications"))];
     const members = data.rows.filter((each) => below(group, each.id));
     const { text, label, status: chosen } = Object.fromEntries(app.parameters);
-    const searched = members.filter((row) => (!text || matches(text, row)) && (!label || hasLabel(row, label)));
+    const isMatch = (row) => (!text || matches(text, row)) && (!label || hasLabel(row, label));
+    const searched = members.filter(isMatch);
+    // The statuses to choose from are those of apps and pods.
+    const jobs = chosen ? [] : data.jobs.filter((job) => below(group, job.place) && isMatch(job));
     const isFiltered = Boolean(text || label || chosen);
     const isEmpty = !members.length && !data.groups.some((each) => below(group, each));
     return [
       head(app, group, members),
       isFiltered ? null : problems(members),
       members.length ? totals(app, searched, chosen, label, isFiltered) : null,
-      isFiltered ? results(app, searched.filter((row) => !chosen || row.status === chosen), group) : isEmpty ? nothing(app, group) : folder(app, data.groups, group, members),
+      isFiltered ? results(app, searched.filter((row) => !chosen || row.status === chosen), jobs, group) : isEmpty ? nothing(app, group) : folder(app, data.groups, group, members),
     ];
   },
 };
@@ -114,10 +118,11 @@ const columns = (title) => [
 
 const named = (row, text) => [h("a", { href: linkTo(row) }, text), row.kind === "pod" ? h("small", { class: "quiet" }, " pod") : null, row.url ? shortUrl(row.url) : null, labelLinks(row.labels, Boolean(row.url))];
 
-/** The matches below a group, with their path from the group and their cause. */
-function results(app, rows, group) {
+/** The matches below a group: apps and pods with their path from the group and their cause, and then jobs. */
+function results(app, rows, jobs, group) {
+  if (!rows.length && !jobs.length) return h("p", { class: "quiet" }, "No apps, pods or jobs match.");
   const title = (row) => [named(row, row.id.slice(group === "/" ? 1 : group.length + 1)), row.message ? h("div", { class: "quiet" }, sentence(row.message)) : null];
-  return table(app, "apps", columns(title), rows, { empty: "No apps or pods match." });
+  return [rows.length ? table(app, "apps", columns(title), rows) : null, jobs.length ? drawFoundJobs(app, jobs) : null];
 }
 
 /** A group as a row, with the sums of all its members. */

@@ -16,7 +16,9 @@ const RESULTS = {
 /** Metronome's times end with `+0000`, which browsers need not understand. */
 const iso = (time) => time?.replace("+0000", "Z");
 const path = (id) => `v1/jobs/${encodeURIComponent(id)}`;
-const isOwn = (id) => mayChange(`/${id.replaceAll(".", "/")}`);
+/** A job's place among the groups: `shop.dump` is at `/shop/dump`. */
+const placeOf = (id) => `/${id.replaceAll(".", "/")}`;
+const isOwn = (id) => mayChange(placeOf(id));
 const completed = (job) => ({ activeRuns: [], ...job });
 const nothing = () => h("span", { class: "quiet" }, "–");
 
@@ -35,15 +37,15 @@ function result(run) {
 }
 
 const schedule = ({ schedules: [first] }) => (first ? [h("code", {}, first.cron), ` ${first.timezone}`] : nothing());
-const nextRun = ({ schedules: [first] }) => (first?.nextRunAt ? moment(iso(first.nextRunAt)) : first ? "disabled" : nothing());
+const nextRun = ({ schedules: [first] }) => (first?.nextRunAt ? moment(iso(first.nextRunAt)) : first ? h("span", { class: "state wait" }, "paused") : nothing());
 const lastResult = (job) => result(runsOf(job).find((run) => !run.active));
 const lastSuccess = (job) => ago(seconds(iso(job.history.lastSuccessAt)));
 
-function confirmed(app, { title, text, label, kind, request, done }) {
+function confirmed(app, { title, text, label, kind, send, done }) {
   show({
     title, label, kind, body: h("p", {}, text),
     async act() {
-      await change("POST", request);
+      await send();
       app.say(done);
       await app.again();
     },
@@ -51,16 +53,59 @@ function confirmed(app, { title, text, label, kind, request, done }) {
 }
 
 const runButton = (app, { id }) => (isOwn(id) ? button("Run now", `run-${id}`, () => confirmed(app, {
-  title: `Run ${id}`, text: "A run will start now, even if another one is active.", label: "Run", request: `${path(id)}/runs`, done: `Started a run of ${id}.`,
-}), { description: `Run ${id} now` }) : null);
+  title: `Run ${id}`, text: "A run will start now, even if another one is active.", label: "Run", send: () => change("POST", `${path(id)}/runs`), done: `Started a run of ${id}.`,
+}), { description: `Run now: ${id}` }) : null);
+
+/** Pauses or resumes a schedule. It is read again, so that a change since the page was drawn is not undone. */
+async function setEnabled(id, scheduleId, enabled) {
+  const address = `${path(id)}/schedules/${encodeURIComponent(scheduleId)}`;
+  await change("PUT", address, { body: { ...(await read(address)), enabled } });
+}
+
+const PAUSE = { label: "Pause", done: "Paused", text: "No scheduled run will start. Active runs continue, and you can still run the job by hand. Applying the job's file again resumes the schedule, unless the file disables it." };
+const RESUME = { label: "Resume", done: "Resumed", text: "The next run will start at its scheduled time. The runs that were left out during the pause are not made up." };
+
+function scheduleButton(app, { id, schedules: [first] = [] }) {
+  if (!first || !isOwn(id)) return null;
+  const { label, done, text } = first.enabled ? PAUSE : RESUME;
+  const title = `${label} the schedule of ${id}`;
+  const send = () => setEnabled(id, first.id, !first.enabled);
+  return button(label, `schedule-${id}`, () => confirmed(app, { title, text, label, send, done: `${done} the schedule of ${id}.` }), { description: title });
+}
+
+const jobButtons = (app, job) => (isOwn(job.id) ? h("div", { class: "tools" }, runButton(app, job), scheduleButton(app, job)) : null);
 
 const stopButton = (app, id, run) => (run.active && isOwn(id) ? button("Stop", `stop-${run.id}`, () => confirmed(app, {
-  title: `Stop run ${run.id}`, text: "Its task will be killed, and the run will count as failed.", label: "Stop", kind: "danger", request: `${path(id)}/runs/${run.id}/actions/stop`, done: `Stopping run ${run.id}.`,
+  title: `Stop run ${run.id}`, text: "Its task will be killed, and the run will count as failed.", label: "Stop", kind: "danger", send: () => change("POST", `${path(id)}/runs/${run.id}/actions/stop`), done: `Stopping run ${run.id}.`,
 }), { description: `Stop run ${run.id}` }) : null);
 
 const heading = (app, job, more = null) => [
   h("nav", { class: "crumbs", "aria-label": "Jobs" }, h("a", { href: "#/jobs" }, "Jobs"), h("span", { class: "quiet", "aria-hidden": "true" }, "/"), more ? h("a", { href: to("jobs", job.id) }, job.id) : h("span", { "aria-current": "page" }, job.id)),
-  h("div", { class: "head" }, h("h2", {}, more ? `${more} of ${job.id}` : job.id), runButton(app, job)),
+  h("div", { class: "head" }, h("h2", {}, more ? `${more} of ${job.id}` : job.id), jobButtons(app, job)),
+];
+
+const SCHEDULE_COLUMNS = [
+  ["Job", (job) => h("a", { href: to("jobs", job.id) }, job.id), null, (job) => job.id],
+  ["Schedule", schedule],
+  ["Next run", nextRun, null, (job) => job.schedules[0]?.nextRunAt ?? "~"],
+];
+
+/** Returns the jobs with the fields that the search looks at. */
+export async function loadSearchableJobs() {
+  const all = await read("v1/jobs", { embed: "schedules" });
+  return all.map(({ id, description, labels = {}, schedules = [], run }) => ({
+    id, description, labels, schedules,
+    kind: "job",
+    place: placeOf(id),
+    status: schedules[0]?.enabled === false ? "paused" : "",
+    images: [run.docker?.image ?? run.ucr?.image.id].filter(Boolean),
+  }));
+}
+
+/** Returns the jobs that a search has found, as a table with a heading. */
+export const drawFoundJobs = (app, found) => [
+  h("h3", {}, "Jobs"),
+  table(app, "jobs", [...SCHEDULE_COLUMNS, ["Description", (job) => job.description || null, "wide"]], found),
 ];
 
 export const jobs = {
@@ -69,13 +114,11 @@ export const jobs = {
   draw: (app, all) => [
     h("h2", {}, "Jobs"),
     all.length ? table(app, "jobs", [
-      ["Job", (job) => h("a", { href: to("jobs", job.id) }, job.id), null, (job) => job.id],
-      ["Schedule", schedule],
-      ["Next run", nextRun, null, (job) => job.schedules[0]?.nextRunAt ?? "~"],
+      ...SCHEDULE_COLUMNS,
       ["Active", (job) => result(job.activeRuns.length ? { status: job.activeRuns[0].status } : null)],
       ["Last result", lastResult],
       ["Last success", lastSuccess, null, (job) => job.history.lastSuccessAt ?? ""],
-      ["", (job) => runButton(app, job)],
+      ["", (job) => jobButtons(app, job)],
     ], all, { text: (job) => `${job.id} ${job.description}` }) : h("p", { class: "empty" }, "There are no jobs. ", h("code", {}, "mesosctl job apply"), " creates one."),
   ],
 };

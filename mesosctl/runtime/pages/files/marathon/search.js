@@ -1,10 +1,10 @@
-// The search in the header: `/` goes there, typing filters all apps and pods, and Enter opens the first match.
+// The search in the header: `/` goes there, typing filters all apps, pods and jobs, and Enter opens the first match.
 
 import { address } from "../ui.js";
 
-/** Whether each word of a search is a part of a row's id, status or image, or of a label written as `name=value`. */
+/** Whether each word of a search is a part of a row's id, status or image, of a label written as `name=value`, or of a job's description or place. */
 export function matches(search, row) {
-  const text = [row.id, row.kind, row.status, ...row.images, ...Object.entries(row.labels).map((pair) => pair.join("="))].join("\n").toLowerCase();
+  const text = [row.id, row.kind, row.status, row.description, row.place, ...row.images, ...Object.entries(row.labels).map((pair) => pair.join("="))].join("\n").toLowerCase();
   return search.toLowerCase().split(/\s+/).every((word) => text.includes(word));
 }
 
