@@ -23,8 +23,10 @@ const highlighted = (line, pattern) => line.split(pattern).map((part, index) => 
 
 /** Updates itself, and outlives the redraws of the page around it. */
 class LogViewer {
-  constructor(app, id, task, file) {
-    Object.assign(this, { app, id, task, file, round: 0, pieces: [] });
+  constructor(app, id, task) {
+    Object.assign(this, { app, id, task, round: 0, pieces: [] });
+    /** The file that the user or the address has chosen. Without one, stderr is shown in place of an empty stdout. */
+    this.chosenFile = app.parameters.get("file");
     const toggle = (title, change) => {
       const box = h("input", { type: "checkbox", checked: true, change });
       return [box, h("label", {}, box, title)];
@@ -32,8 +34,8 @@ class LogViewer {
     const [follow, followLabel] = toggle("Follow", () => this.follow.checked && this.poll());
     const [wrap, wrapLabel] = toggle("Wrap", () => this.text.classList.toggle("unwrapped", !wrap.checked));
     this.follow = follow;
-    this.source = h("select", { "aria-label": "Instance", change: () => this.open(this.source.value, this.file) });
-    this.files = FILES.map((name) => h("button", { type: "button", click: () => this.open(this.task, name) }, name));
+    this.source = h("select", { "aria-label": "Instance", change: () => this.open(this.source.value, this.replacesStdout ? "stdout" : this.file) });
+    this.files = FILES.map((name) => h("button", { type: "button", click: () => this.choose(name) }, name));
     this.search = h("input", { type: "search", placeholder: "Find in the log", "aria-label": "Find in the log", input: () => this.draw() });
     this.text = h("pre", { tabindex: "0", role: "region", "aria-label": "Log" });
     this.note = h("span", {});
@@ -55,11 +57,16 @@ class LogViewer {
     this.source.value = this.task;
   }
 
-  open(task, file) {
-    Object.assign(this, { task, file, pieces: [], last: null, error: null, kept: KEPT_BYTES, pause: POLL_MS.first });
+  choose(file) {
+    this.chosenFile = file;
+    this.app.set("file", file);
+    this.open(this.task, file);
+  }
+
+  open(task, file, replacesStdout = false) {
+    Object.assign(this, { task, file, replacesStdout, pieces: [], last: null, error: null, kept: KEPT_BYTES, pause: POLL_MS.first });
     this.files.forEach((button, index) => button.setAttribute("aria-pressed", String(FILES[index] === file)));
     this.app.set("instance", task);
-    this.app.set("file", file);
     this.draw();
     this.poll();
   }
@@ -73,13 +80,25 @@ class LogViewer {
     return read("v2/logs", { id: this.id, instance: this.task, file: this.file, ...query });
   }
 
+  /** Whether to show stderr instead, given an answer for the open file. Many servers log only there. */
+  async prefersStderr({ size }) {
+    if (this.chosenFile || this.file !== "stdout" || size !== 0) return false;
+    return this.read({ file: "stderr", tail: 1 }).then((stderr) => stderr.size > 0, () => false);
+  }
+
   async poll() {
     this.close();
     const { round, last } = this;
     if (!document.hidden && (!last || !this.isBeingRead())) {
       const continues = last && last.size - last.nextOffset < KEPT_BYTES;
       const answer = await this.read(continues ? { offset: last.nextOffset, length: PIECE_BYTES } : { tail: FIRST_LINES }).catch((error) => ({ error }));
+      const prefersStderr = round === this.round && (await this.prefersStderr(answer));
       if (round !== this.round) return;
+      if (prefersStderr) {
+        this.open(this.task, "stderr", true);
+        return;
+      }
+
       this.error = answer.error;
       if (answer.error) this.pause = POLL_MS.last;
       else this.append(answer);
@@ -141,7 +160,8 @@ class LogViewer {
   describe() {
     const { last } = this;
     const facts = last && `${last.size ? `${this.counts}, file of ${bytes(last.size)}` : `${this.file} is empty`}${last.ended ? ". This instance has ended." : ""}`;
-    const note = this.error?.message ?? facts ?? "Loading…";
+    const reason = this.replacesStdout ? "stdout was empty, so this is stderr: " : "";
+    const note = this.error?.message ?? (facts ? reason + facts : "Loading…");
     if (this.note.textContent !== note) this.note.textContent = note;
     this.note.className = this.error ? "wrong" : "";
     this.earlier.hidden = !this.pieces[0]?.offset;
@@ -156,7 +176,7 @@ export function logViewer(app, { id, sources, diagnosis: { failing } }) {
     const task = app.parameters.get("instance") ?? failing?.taskId ?? sources[0]?.taskId;
     if (!task) return h("p", { class: "empty" }, "There are no logs, because no instance has run recently.");
     const file = app.parameters.get("file") ?? (task === failing?.taskId ? "stderr" : "stdout");
-    viewer = new LogViewer(app, id, task, file);
+    viewer = new LogViewer(app, id, task);
     app.leave = () => {
       viewer.close();
       viewer = null;
