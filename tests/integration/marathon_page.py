@@ -46,6 +46,8 @@ def page(browser_page: Page, marathon: Marathon) -> Iterator[Page]:
         marathon.change("DELETE", f"/v2/groups{group['id']}?force=true")
     for app in marathon.get("/v2/apps").json["apps"]:
         marathon.change("DELETE", f"/v2/apps{app['id']}?force=true")
+    for job in marathon.get("/v1/jobs").json:
+        assert marathon.request("DELETE", f"/v1/jobs/{job['id']}?stopCurrentJobRuns=true").status == 200
     marathon.until_deployed()
 
 

@@ -6,7 +6,7 @@ import json
 import re
 
 import pytest
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import Locator, Page, Route, expect
 
 from mesosctl import __version__
 from tests.integration.marathon import Marathon
@@ -68,14 +68,14 @@ def test_an_app_is_made_by_the_form_with_errors_at_their_fields(page: Page, mara
     button(page, "New application").first.click()
     at(page, "/id").get_by_role("textbox").fill("/Wrong name")
     at(page, "/cmd").get_by_role("textbox").fill("exec python3 -m http.server $PORT0")
-    at(page, "/mem").get_by_role("spinbutton").fill("-1")
-    at(page, "/cpus").get_by_role("spinbutton").fill("0.05")
+    at(page, "/mem").get_by_role("textbox").fill("-1")
+    at(page, "/cpus").get_by_role("textbox").fill("0.05")
     button(dialog(page), "Add port").click()
     at(page, "/portDefinitions(0)/name").get_by_role("textbox").fill("http")
     button(dialog(page), "Add health check").click()
     at(page, "/healthChecks(0)/protocol").get_by_role("combobox").select_option("TCP")
-    at(page, "/healthChecks(0)/portIndex").get_by_role("spinbutton").fill("7")
-    at(page, "/healthChecks(0)/intervalSeconds").get_by_role("spinbutton").fill("1")
+    at(page, "/healthChecks(0)/portIndex").get_by_role("textbox").fill("7")
+    at(page, "/healthChecks(0)/intervalSeconds").get_by_role("textbox").fill("1")
     button(dialog(page), "Review").click()
     expect(at(page, "/id")).to_contain_text("lower-case")
     expect(at(page, "/mem")).to_contain_text("must be at least 0")
@@ -84,8 +84,8 @@ def test_an_app_is_made_by_the_form_with_errors_at_their_fields(page: Page, mara
     expect(at(page, "/id").get_by_role("textbox")).to_be_focused()
 
     at(page, "/id").get_by_role("textbox").fill("/made")
-    at(page, "/mem").get_by_role("spinbutton").fill("32")
-    at(page, "/healthChecks(0)/portIndex").get_by_role("spinbutton").fill("0")
+    at(page, "/mem").get_by_role("textbox").fill("32")
+    at(page, "/healthChecks(0)/portIndex").get_by_role("textbox").fill("0")
     button(dialog(page), "Add variable").click()
     at(page, "/env").get_by_label("Name of variable 1").fill("MODE")
     at(page, "/env").get_by_label("Value of variable 1").fill("fast")
@@ -122,22 +122,141 @@ def test_form_and_json_are_in_step(page: Page, marathon: Marathon) -> None:
     dialog(page).get_by_role("tab", name="Form").click()
     expect(at(page, "/mem")).to_contain_text("must be a number")
     expect(at(page, "/container/docker/image").get_by_role("textbox")).to_have_value("nginx")
-    expect(at(page, "/container/docker/portMappings(0)/containerPort").get_by_role("spinbutton")).to_have_value("80")
-    at(page, "/mem").get_by_role("spinbutton").fill("16")
+    expect(at(page, "/container/docker/portMappings(0)/containerPort").get_by_role("textbox")).to_have_value("80")
+    at(page, "/mem").get_by_role("textbox").fill("16")
     button(dialog(page), "Remove port 1").click()
     at(page, "/networks(0)/mode").get_by_role("combobox").select_option("host")
+    at(page, "/container/type").get_by_role("combobox").select_option("MESOS")
     at(page, "/networks(0)/mode").get_by_role("combobox").select_option("container/bridge")
-    expect(at(page, "/container/portMappings(0)/containerPort").get_by_role("spinbutton")).to_have_value("80")
+    expect(at(page, "/container/portMappings(0)/containerPort").get_by_role("textbox")).to_have_value("80")
     at(page, "/container/type").get_by_role("combobox").select_option("")
     at(page, "/networks(0)/mode").get_by_role("combobox").select_option("host")
     expect(at(page, "/portDefinitions(0)")).to_be_visible()
-    at(page, "/instances").get_by_role("spinbutton").fill("0")
+    at(page, "/instances").get_by_role("textbox").fill("0")
     button(dialog(page), "Review").click()
     button(dialog(page), "Create").click()
     expect(page.get_by_role("heading", name="/both", level=2)).to_be_visible()
     made = marathon.get("/v2/apps/both").json["app"]
     assert (made["user"], made["networks"], made["instances"]) == ("nobody", [{"mode": "host"}], 0)
     assert "container" not in made or "docker" not in made["container"]
+
+
+def review_and_deploy(page: Page) -> None:
+    button(dialog(page), "Review the change").click()
+    button(dialog(page), "Deploy the change").click()
+    expect(dialog(page)).to_have_count(0)
+
+
+def append_text(page: Page, field: Locator, text: str) -> None:
+    field.focus()
+    page.keyboard.press("Control+End")
+    page.keyboard.type(text)
+
+
+def test_the_form_changes_only_what_the_user_changes(page: Page, marathon: Marathon) -> None:
+    env = {"MIXED": "a\r\nb\rc\nd", "SETTINGS": "host=db\npool=5", "UNTOUCHED": "\n x\r\n"}
+    checks = [
+        {"protocol": "HTTP", "path": "/health", "portIndex": 1},
+        {"protocol": "COMMAND", "command": {"value": "cd /\ntest -e a"}},
+    ]
+    ports = [{"containerPort": 8080, "hostPort": 0}, {"containerPort": 9090, "hostPort": 0, "name": "admin"}]
+    docker = {"image": "localhost/never-started", "parameters": [{"key": "shm-size", "value": "1g"}]}
+    definition = {
+        "id": "/exact",
+        "instances": 0,
+        "args": ["serve", "", "two\nlines"],
+        "env": env,
+        "healthChecks": checks,
+        "container": {"type": "DOCKER", "docker": docker, "portMappings": ports},
+        "networks": [{"mode": "container/bridge"}],
+    }
+    marathon.change("POST", "/v2/apps", definition)
+    marathon.until_deployed()
+    expected = marathon.get("/v2/apps/exact").json["app"]
+    show(page, "/exact")
+    button(page, "Edit").click()
+    expect(dialog(page).get_by_label("Argument 3", exact=True)).to_have_value("two\nlines")
+
+    for path, detours in (
+        ("/networks(0)/mode", ["host", "container", "container/bridge"]),
+        ("/container/type", ["", "MESOS", "DOCKER"]),
+        ("/healthChecks(0)/protocol", ["TCP", "COMMAND", "HTTP"]),
+    ):
+        for value in detours:
+            at(page, path).get_by_role("combobox").select_option(value)
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page)).to_contain_text("No differences.")
+    button(dialog(page), "Back").click()
+
+    button(dialog(page), "Add variable").click()
+    dialog(page).get_by_label("Value of variable 4").fill("other")
+    expect(at(page, "/env")).to_contain_text("needs a name")
+    dialog(page).get_by_label("Name of variable 4").fill("SETTINGS")
+    at(page, "/healthChecks(0)/protocol").get_by_role("combobox").select_option("HTTPS")  # redraws the form
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page).get_by_role("alert")).to_have_text("Please correct the field below.")
+    expect(at(page, "/env")).to_contain_text("another variable has this name")
+    button(dialog(page), "Remove variable 4").click()
+
+    for label in ("Value of variable 1", "Value of variable 2"):
+        append_text(page, dialog(page).get_by_label(label), "0")
+    append_text(page, at(page, "/healthChecks(1)/command/value").get_by_role("textbox"), "b")
+    dialog(page).get_by_label("Argument 3", exact=True).fill("")
+    marathon.change("PUT", "/v2/apps/exact", {"mem": 64, "env": env | {"THEIRS": "kept"}})  # by another user
+    marathon.until_deployed()
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page).get_by_role("alert")).to_contain_text("Someone else changed")
+    button(dialog(page), "Deploy the change").click()
+    expect(dialog(page)).to_have_count(0)
+
+    expected |= {"mem": 64, "args": ["serve", "", ""]}
+    expected["env"] |= {"MIXED": "a\r\nb\rc\nd0", "SETTINGS": "host=db\npool=50", "THEIRS": "kept"}
+    expected["healthChecks"][0]["protocol"] = "HTTPS"
+    expected["healthChecks"][1]["command"]["value"] = "cd /\ntest -e ab"
+    marathon.until_deployed()
+    stored = marathon.get("/v2/apps/exact").json["app"]
+    versions = {name: stored[name] for name in ("version", "versionInfo")}
+    assert stored == expected | versions
+
+
+def test_no_dialog_guesses_a_number(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/sums/app", instances=0, portDefinitions=[HOST_PORT])
+    marathon.until_deployed()
+    show(page, "/sums/app")
+    button(page, "Edit").click()
+    cases = [
+        ("/instances", "1.5", "must be a whole number", "0"),
+        ("/cpus", "0,1", "write decimals with a point", ".1"),
+        ("/mem", "2G", "must be a number of MiB, without a unit", " 2048 "),
+        ("/disk", "010", "without a leading zero", "10"),
+    ]
+    for path, wrong, message, _ in cases:
+        at(page, path).get_by_role("textbox").clear()
+        page.keyboard.type(wrong)
+        expect(at(page, path)).to_contain_text(message)
+    button(dialog(page), "Remove port 1").click()  # redraws the form
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page).get_by_role("alert")).to_have_text("Please correct 4 fields below.")
+    dialog(page).get_by_role("tab", name="JSON").click()
+    expect(at(page, "/instances").get_by_role("textbox")).to_be_focused()
+
+    for path, wrong, _, right in cases:
+        expect(at(page, path).get_by_role("textbox")).to_have_value(wrong)
+        at(page, path).get_by_role("textbox").fill(right)
+    review_and_deploy(page)
+    app = marathon.get("/v2/apps/sums/app").json["app"]
+    assert [app[name] for name in ("instances", "cpus", "mem", "disk", "portDefinitions")] == [0, 0.1, 2048, 10, []]
+
+    def assert_refused(opener: str, wrong: str, message: str) -> None:
+        button(page, opener).click()
+        page.keyboard.type(wrong)
+        expect(dialog(page)).to_contain_text(message)
+        expect(button(dialog(page), "Scale")).to_be_disabled()
+        page.keyboard.press("Escape")
+
+    assert_refused("Scale", "1k", "must be a whole number")
+    page.get_by_role("link", name="sums", exact=True).click()
+    assert_refused("Scale group", "0,5", "write decimals with a point")
 
 
 def test_a_misspelt_field_is_found_before_the_app_is_deployed(page: Page, marathon: Marathon) -> None:
@@ -162,7 +281,8 @@ def test_a_misspelt_field_is_found_before_the_app_is_deployed(page: Page, marath
 def test_an_instance_leads_to_its_port_its_sandbox_and_its_log(page: Page, marathon: Marathon) -> None:
     command = "echo hello-$TAG; exec python3 -m http.server $PORT0"
     check = {"protocol": "TCP", "portIndex": 0, "intervalSeconds": 1, "delaySeconds": 0}
-    post(marathon, "/web", cmd=command, env={"TAG": "log"}, portDefinitions=[HOST_PORT], healthChecks=[check])
+    fields = {"env": {"TAG": "log"}, "portDefinitions": [HOST_PORT], "healthChecks": [check]}
+    post(marathon, "/web", cmd=command, resourceLimits={"mem": 64}, **fields)
     marathon.until(lambda: marathon.running("/web"))
     task = marathon.running("/web")[0]
     show(page, "/web")
@@ -170,6 +290,8 @@ def test_an_instance_leads_to_its_port_its_sandbox_and_its_log(page: Page, marat
     expect(row).to_contain_text(["healthy"])
     expect(page.get_by_role("img", name="1 healthy")).to_be_visible()
     expect(row.locator('[data-title="Memory used"]')).to_contain_text("MiB")
+    expect(page.get_by_role("img", name="CPUs of each instance")).to_have_text(re.compile("^reserved 0.05"))
+    expect(page.get_by_role("img", name="Memory of each instance")).to_have_text(re.compile("^limit 64 MiB"))
     port = row.get_by_role("link", name=f"Port {task['ports'][0]} of {task['host']}")
     expect(port).to_have_attribute("href", f"http://{task['host']}:{task['ports'][0]}")
     with page.expect_popup() as opened:
@@ -181,6 +303,44 @@ def test_an_instance_leads_to_its_port_its_sandbox_and_its_log(page: Page, marat
     expect(page.locator("tbody tr")).to_contain_text(["TCP port index 0"])
     page.get_by_role("link", name="Logs of").click()
     expect(log(page)).to_contain_text("hello-log")
+
+
+def test_usage_is_plotted_against_the_limit_of_each_instance_s_version(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/plotted", instances=2, mem=64)
+    marathon.until_deployed()
+    first, second = (task["id"] for task in marathon.running("/plotted"))
+    marathon.change("PUT", "/v2/apps/plotted", {"cpus": 1000, "mem": 128})  # The old instances stay.
+    answers = [{first: 16, second: 64}, {first: 32}]
+
+    def answer(route: Route) -> None:
+        megabytes = answers.pop(0) if len(answers) > 1 else answers[0]
+        route.fulfill(json={"instances": {id: {"memBytes": used * 2**20} for id, used in megabytes.items()}})
+
+    page.route("**/v2/overview/usage?*", answer)
+    show(page, "/plotted")
+    memory = page.get_by_role("img", name="Memory of each instance: peak 64 MiB, old version: limit 64 MiB")
+    expect(memory.locator("path")).to_have_count(2)
+    expect(page.get_by_role("img", name="CPUs of each instance: not measured")).to_be_visible()
+
+    # The limit is 20% below the top, so a quarter of it is at 80%, and a half at 60%.
+    assert memory.locator(".limit").evaluate("each => each.style.top") == "20%"
+    expect(memory.locator('path[d*="L"]')).to_have_attribute("d", re.compile(r"^M\S+ 80.00h0L100.00 60.00"))
+    assert marathon.request("DELETE", f"/v2/apps/plotted/tasks/{second}").status == 200
+    expect(page.get_by_role("region", name="Usage").get_by_role("listitem").filter(has_text="ended")).to_have_count(1)
+    page.unroute("**/v2/overview/usage?*")
+
+
+def test_stderr_is_shown_in_place_of_an_empty_stdout(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/quiet", cmd="echo Listening >&2; exec sleep 1000")
+    marathon.until_deployed()
+    show(page, "/quiet", "/logs")
+    expect(log(page)).to_contain_text("Listening")
+    expect(page.get_by_text("stdout was empty, so this is stderr")).to_be_visible()
+    expect(button(page, "stderr")).to_have_attribute("aria-pressed", "true")
+    button(page, "stdout").click()
+    expect(page.get_by_text("stdout is empty")).to_be_visible()
+    page.reload()
+    expect(page.get_by_text("stdout is empty")).to_be_visible()
 
 
 def test_a_log_is_followed_searched_and_wrapped(page: Page, marathon: Marathon, programs: Programs) -> None:
@@ -466,7 +626,7 @@ def test_groups_are_folders_and_filters_look_below_them(page: Page, marathon: Ma
     page.get_by_role("link", name="team=red").click()
     expect(rows).to_contain_text(["alone", "shop/cart/api"])
     search.fill("NOTHING LIKE IT")
-    expect(page.get_by_text("No apps or pods match.")).to_be_visible()
+    expect(page.get_by_text("No apps, pods or jobs match.")).to_be_visible()
     button(page, "Clear").click()
     page.get_by_role("link", name="shop/").click()
     expect(rows).to_contain_text(["cart/ 1 app", "search"])
@@ -502,6 +662,7 @@ def test_a_pod_is_made_shown_scaled_rolled_back_and_destroyed(page: Page, marath
     expect(page.get_by_text("1 of 1 running")).to_be_visible()
     row = page.locator("tbody tr", has_text="talker")
     expect(row).to_contain_text("web")
+    expect(page.get_by_role("img", name="Memory of each instance")).to_contain_text("limit 48 MiB")
     row.get_by_role("link", name="Logs of").click()
     expect(log(page)).to_contain_text("from-the-pod")
     page.get_by_role("link", name="Overview").click()
@@ -624,13 +785,43 @@ def test_job_is_run_from_the_page_and_shows_its_result_and_its_log(page: Page, m
     assert marathon.request("POST", "/v1/jobs", job).status == 201
     page.get_by_role("link", name="Jobs").click()
     expect(page.get_by_role("row").filter(has_text="shop.dump")).to_contain_text("0 0 29 2 * UTC")
-    page.get_by_role("button", name="Run shop.dump now").click()
+    page.get_by_role("button", name="Run now: shop.dump").click()
     page.get_by_role("dialog").get_by_role("button", name="Run").click()
     expect(page.get_by_role("row").filter(has_text="shop.dump")).to_contain_text("failed exit code 3")
     page.get_by_role("link", name="shop.dump").click()
     expect(page.get_by_text("0 succeeded, 1 failed, 0 missed")).to_be_visible()
     page.get_by_role("link", name="Logs of run").click()
     expect(page.get_by_role("region", name="Log")).to_contain_text(f"dumped {MARKUP}")
+
+
+def test_a_job_is_found_by_the_search_and_its_schedule_is_paused_and_resumed(page: Page, marathon: Marathon) -> None:
+    schedule = {"id": "leap", "cron": "0 0 29 2 *", "timezone": "Europe/Berlin", "concurrencyPolicy": "FORBID"}
+    task = {"cpus": 0.05, "mem": 32, "cmd": "true"}
+    job = {"id": "mail.digest", "description": "Weekly news", "run": task, "schedules": [schedule]}
+    assert marathon.request("POST", "/v1/jobs", job).status == 201
+    post(marathon, "/mail/relay", instances=0)
+    search = page.get_by_role("searchbox", name="Search")
+    search.fill("/mail/")
+    expect(page.locator("tbody tr")).to_contain_text(["mail/relay", "mail.digest"])
+    search.fill("job weekly")
+    expect(page.locator("tbody tr")).to_have_count(1)
+    search.press("Enter")
+    expect(page.get_by_role("heading", name="mail.digest", level=2)).to_be_visible()
+
+    path = "/v1/jobs/mail.digest/schedules/leap"
+    button(page, "Pause the schedule of mail.digest").click()
+    changed = marathon.request("PUT", path, schedule | {"cron": "0 1 29 2 *"}).json  # by another user
+    button(dialog(page), "Pause").click()
+    expect(page.locator("dl.facts")).to_contain_text("paused")
+    paused = marathon.get(path).json
+    assert (paused["enabled"], paused["cron"], paused.get("nextRunAt")) == (False, "0 1 29 2 *", None)
+
+    page.get_by_role("navigation", name="Pages").get_by_role("link", name="Jobs").click()
+    expect(page.get_by_role("heading", name="Jobs", level=2)).to_be_visible()
+    button(page, "Resume the schedule of mail.digest").click()
+    button(dialog(page), "Resume").click()
+    expect(button(page, "Pause the schedule of mail.digest")).to_be_visible()
+    assert marathon.get(path).json == changed
 
 
 def test_an_app_that_is_not_served_is_not_green_and_an_edit_names_the_url_that_it_loses(

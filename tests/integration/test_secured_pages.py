@@ -15,12 +15,12 @@ from tests.integration.secured_site import SECRET
 
 SMALL = {"cpus": 0.05, "mem": 32}
 TALK = "echo out; echo err >&2"
-CHANGES = re.compile("Scale|Edit|Restart|Suspend|Destroy|Kill|Roll back|Stop|Start now|New ")
+CHANGES = re.compile("Scale|Edit|Restart|Suspend|Destroy|Kill|Roll back|Stop|Start now|New |Run now|Pause")
 
 
 @pytest.fixture(scope="module")
 def marathon(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredMarathon]:
-    """With an app and a pod that run, an app that crashes, and one that cannot be placed."""
+    """With an app and a pod that run, an app that crashes, one that cannot be placed, and a job."""
     with secured_marathon(tmp_path_factory.mktemp("secured-pages")) as marathon:
         web = {"id": "/store/web", "cmd": f"{TALK}; exec sleep 1000", "labels": {"team": "red"}, "portDefinitions": []}
         marathon.change("POST", "/v2/apps", web | SMALL)
@@ -29,6 +29,8 @@ def marathon(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredMarath
         marathon.until_deployed()
         marathon.change("POST", "/v2/apps", {"id": "/bad", "cmd": f"{TALK}; exit 3", "backoffSeconds": 900, **SMALL})
         marathon.change("POST", "/v2/apps", {"id": "/big", "cmd": "x", "cpus": 1000})
+        job = {"id": "store.dump", "run": {"cmd": "true", **SMALL}, "schedules": [{"id": "a", "cron": "0 0 29 2 *"}]}
+        assert marathon.request("POST", "/v1/jobs", job).status == 201
         marathon.until(lambda: len(marathon.get("/v2/diagnoses?status=failing&status=waiting").json["diagnoses"]) == 2)
         yield marathon
 
@@ -72,14 +74,14 @@ def test_every_link_leads_to_a_page_without_an_error(browser_page: Page, maratho
 
 @pytest.mark.parametrize(
     ("name", "shown", "changeable"),
-    [("guest", "guest read-only", []), ("ci", "ci deploys to /store", ["", "apps/%2Fstore%2Fweb"])],
+    [("guest", "guest read-only", []), ("ci", "ci deploys to /store", ["", "apps/%2Fstore%2Fweb", "jobs"])],
 )
 def test_a_login_is_offered_only_what_it_may_do(
     browser_page: Page, marathon: SecuredMarathon, name: str, shown: str, changeable: list[str]
 ) -> None:
     offering = []
     with logged_in(browser_page, name) as page:
-        for part in ("", "apps/%2Fstore%2Fweb", "apps/%2Fbad", "apps/%2Fbig", "pods/%2Fpod", "deployments"):
+        for part in ("", "apps/%2Fstore%2Fweb", "apps/%2Fbad", "apps/%2Fbig", "pods/%2Fpod", "deployments", "jobs"):
             visit(page, f"{marathon.url}/ui/#/{part}")
             if page.get_by_role("button", name=CHANGES).count():
                 offering.append(part)
