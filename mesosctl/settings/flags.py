@@ -57,6 +57,7 @@ OWNED_MARATHON = {
     "http_port": "marathon.port",
     "limits": "marathon.limits",
     "master": "the role master",
+    "volume_grace_period": "tasks.volume_grace_period",
     "zk": "the role zookeeper and marathon.zk_path",
 }
 OWNED_ZOOKEEPER = {

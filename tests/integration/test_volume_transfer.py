@@ -122,6 +122,22 @@ def test_an_export_fills_an_app_that_has_never_run(store: Store, tmp_path: Path)
     store.marathon.until(lambda: Path(store.volumes("/copy")[0].path, "seen").read_text().split() == tasks)
 
 
+@pytest.mark.parametrize(("fields", "is_killed"), [({}, False), ({"taskKillGracePeriodSeconds": 1}, True)])
+def test_an_export_waits_for_a_slow_save_or_reports_the_kill(
+    store: Store, tmp_path: Path, fields: dict[str, int], is_killed: bool
+) -> None:
+    app, file = f"/saver{len(fields)}", tmp_path / "saver.tar"
+    store.deploy(app, cmd="trap 'sleep 4; touch data/saved; exit' TERM; touch data/seen; sleep 1000 & wait", **fields)
+    store.marathon.until(Path(store.volumes(app)[0].path, "seen").exists)
+
+    output, errors = store.start(f"export {app} {file} -y -o json").communicate(timeout=120)
+    with tarfile.open(file) as archive:
+        assert ("./saved" in archive.getnames()) is not is_killed
+    assert [pause["killed"] for pause in json.loads(output)["pauses"]] == [is_killed]
+    assert (b"did not stop within its grace period of 1 s, and was killed" in errors) is is_killed
+    store.marathon.change("PUT", f"/v2/apps{app}", {"instances": 0})
+
+
 def test_an_import_that_is_cut_off_changes_nothing_and_the_app_runs_again(store: Store) -> None:
     store.deploy("/cut")
     task, (volume,) = store.task("/cut"), store.volumes("/cut")

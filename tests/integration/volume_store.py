@@ -63,7 +63,10 @@ def store_in(folder: Path) -> Iterator[Store]:
     key = make_key(folder / "key")
     sshd = Sshd(folder / "sshd", key)
     try:
-        with site(folder, "--volume_retention=7days") as programs, alone(folder, programs, *FLAGS) as marathon:
+        with (
+            site(folder, "--volume_retention=7days") as programs,
+            alone(folder, programs, *FLAGS, "--volume_grace_period=60000") as marathon,
+        ):
             host = {"address": "127.0.0.1", "roles": ["zookeeper", "master", "marathon", "agent"]}
             document = {
                 "name": "store",

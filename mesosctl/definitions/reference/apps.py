@@ -380,7 +380,7 @@ _UPDATES = Topic(
             "taskKillGracePeriodSeconds",
             common.GRACE_MEANING,
             unit=SECONDS,
-            if_omitted="`3`",
+            if_omitted=common.GRACE_DEFAULT,
             example="taskKillGracePeriodSeconds: 30",
         ),
         Field(

@@ -254,7 +254,12 @@ _SCHEDULING = Topic(
                     lifecycle: {killGracePeriodSeconds: 30}
             """,
         ),
-        Field("containers.lifecycle.killGracePeriodSeconds", common.GRACE_MEANING, unit=SECONDS, if_omitted="`3`"),
+        Field(
+            "containers.lifecycle.killGracePeriodSeconds",
+            common.GRACE_MEANING,
+            unit=SECONDS,
+            if_omitted=common.GRACE_DEFAULT,
+        ),
     ),
 )
 

@@ -38,6 +38,8 @@ class Pause:
     host: str
     local_copy: bool
     """Whether a local copy was made, so that the instance could start again before the transfer."""
+    killed: bool = False
+    """Whether the instance was killed, because it did not stop within its grace period."""
 
 
 class CopyLost(MesosctlError):
@@ -84,7 +86,10 @@ class VolumeReader:
                 is_copied = False
 
             if instance and not instance.suspended:
-                self.pauses.append(Pause(instance.app, instance.id, volumes[0].host, local_copy=is_copied))
+                killed = instance.id in self._stopper.killed
+                self.pauses.append(
+                    Pause(instance.app, instance.id, volumes[0].host, local_copy=is_copied, killed=killed)
+                )
             yield [copy_scripts.enter_context(closing(stream)) for stream in streams]
 
     def retry_on_lost_copy(self, write: Callable[[], Written]) -> Written:

@@ -16,6 +16,9 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
+from mesosctl.clients.answers import EventAnswer
+from mesosctl.clients.errors import Unavailable
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.orphaned_volumes import find_orphaned_volumes
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume
@@ -23,6 +26,8 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import await_volume
 from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.support.polling import retry
+from mesosctl.transport import TransportError
 
 WAIT_SECONDS = 300.0
 """How long an instance may take to stop, and to be healthy again."""
@@ -167,6 +172,8 @@ class Pauses:
         self._context = context
         self._returning: list[Resident] = []
         """The instances that were ready before their pause, and have not been seen ready since."""
+        self.killed: set[str] = set()
+        """The ids of the instances that were killed, because they did not stop within their grace period."""
 
     @contextmanager
     def keep_stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
@@ -184,6 +191,7 @@ class Pauses:
         with context.apis() as apis:
             residents = Residents(apis.marathon, WAIT_SECONDS)
             current = residents.get(instance.id)  # the plan may be hours old by now
+            earlier_kills = _list_forced_kills(apis.marathon, instance)
             if not current.stopped:
                 context.events.say(f"Stopping {instance.app} on {host}")
                 context.record_change(f"{instance.id} stopped and started", host)
@@ -191,6 +199,8 @@ class Pauses:
             with residents.keep_stopped(instance.id, context.action) as held:
                 if held.site != instance.site:
                     raise MesosctlError(f"the volumes of {instance.app} have just moved", fix="run this again")
+                if kills := _list_forced_kills(apis.marathon, instance) - earlier_kills:
+                    self._report_forced_kill(instance, kills.pop())
                 # The agent has to confirm that no task uses the volumes any more.
                 for volume in volumes:
                     await_volume(context, volume.id, host)
@@ -198,6 +208,13 @@ class Pauses:
 
         if instance.ready or current.ready:
             self._returning.append(instance)
+
+    def _report_forced_kill(self, instance: Resident, kill: EventAnswer) -> None:
+        self.killed.add(instance.id)
+        self._context.events.warn(
+            f"{instance.app}: the {kill.message}. Its data are as after a crash, and may lack the latest writes. "
+            "Make the program exit on SIGTERM, or raise taskKillGracePeriodSeconds"
+        )
 
     def await_return(self, *, done: str = "") -> None:
         """Wait until the stopped instances are ready again.
@@ -218,3 +235,10 @@ class Pauses:
                 ) from None
             self._context.events.say(f"{instance.app} is running again")
             self._returning.remove(instance)
+
+
+def _list_forced_kills(marathon: MarathonClient, instance: Resident) -> set[EventAnswer]:
+    """Return the events in which a task of the instance's app, on the instance's host, exceeded its grace period."""
+    host = instance.site.host if instance.site else None
+    events = retry(lambda: marathon.history(instance.app), on=(TransportError, Unavailable), timeout=60, interval=1)
+    return {event.answer for event in events if event.answer.kind == "grace-exceeded" and event.answer.host == host}

@@ -26,7 +26,7 @@ from mesosctl.runtime.flags.base import (
     optional,
     required_flag,
 )
-from mesosctl.runtime.flags.kinds import INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice, make_limits_kind
+from mesosctl.runtime.flags.kinds import COUNT, INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice, make_limits_kind
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
@@ -369,6 +369,9 @@ class MarathonFlags(Flags):
     ssl_keystore_path: str | None = optional(PATH, "Keystore (JKS or PKCS #12) with key and certificate: serve HTTPS.")
     task_launch_confirm_timeout: int = flag(INTEGER, "300000", "Time after which an unconfirmed launch is abandoned.")
     task_launch_timeout: int = flag(INTEGER, "300000", "Time after which a task that has not started is killed.")
+    volume_grace_period: int | None = optional(
+        COUNT, "How long a task with a persistent volume may take to stop, unless its definition sets a time."
+    )
     webui_url: str | None = optional(TEXT, "URL of this Marathon that the master shows. By default the leader's own.")
     zk: str = flag(
         ZOOKEEPER,

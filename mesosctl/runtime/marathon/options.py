@@ -68,6 +68,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """How many kills may be in progress at a time."""
     kill_retry: float = 30.0
     """The time after which an unanswered kill is repeated."""
+    volume_grace_period: float | None = None
+    """The grace period of apps and pods with persistent volumes that do not set their own."""
     max_deployments: int = 100
     max_instances_per_offer: int | None = None
     """How many instances are launched from one offer at most. None means as many as fit."""
@@ -126,6 +128,7 @@ def make_core_options(flags: MarathonFlags) -> Options:
         scale_interval=flags.scale_apps_interval / 1000,
         kill_chunk=flags.kill_chunk_size,
         kill_retry=flags.kill_retry_timeout / 1000,
+        volume_grace_period=None if flags.volume_grace_period is None else flags.volume_grace_period / 1000,
         max_deployments=flags.max_running_deployments,
         max_instances_per_offer=max_instances,
         gpu_policy=flags.gpu_scheduling_behavior,

@@ -8,6 +8,9 @@ Without this label, such an app would run as root after an admin has restored it
 change that removes the label again.
 """
 
+DISPOSABLE_VOLUMES = "MESOSCTL_DISPOSABLE_VOLUMES"
+"""Users set this label to the `VOLUME` paths of the image whose content need not be kept, separated by commas."""
+
 SUSPENDED = "MESOSCTL_SUSPENDED_BY"
 """Marks an app that has no instances because its first release failed, or because it is being restored.
 

@@ -10,8 +10,9 @@ Some flags depend on which Marathon the host runs.
 from __future__ import annotations
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.model.distribution import MesosKind
+from mesosctl.settings.flag_values import parse_duration_seconds
 from mesosctl.tasks.common import configuration_directory, zookeeper_url
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import logins, patience, task_user
@@ -27,6 +28,7 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     # Long timeouts, so that tasks survive an outage of Marathon.
     flags |= patience.marathon_flags(bundled=is_bundled)
     flags |= limit_flags(cluster.marathon.limits)
+    flags |= _build_task_flags(cluster.tasks) if is_bundled else {}
     flags |= build_marathon_flags(cluster, host)
 
     # `has_own_marathon` is true if the operator has installed this Marathon. Such a Marathon may not know `secret_keys`
@@ -42,6 +44,14 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     # The bundled Marathon must be told if the masters are Apache's.
     if is_bundled and cluster.mesos_kind is not MesosKind.BUNDLED:
         flags.setdefault("apache_mesos", "")
+    return flags
+
+
+def _build_task_flags(tasks: TaskLimits) -> dict[str, str]:
+    """Return the bundled Marathon's flags for the inventory's section `tasks`."""
+    flags = {}
+    if (seconds := parse_duration_seconds(tasks.volume_grace_period or "")) is not None:
+        flags["volume_grace_period"] = str(max(1, round(seconds * 1000)))
     return flags
 
 

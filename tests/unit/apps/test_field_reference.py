@@ -109,7 +109,7 @@ def test_no_default_of_the_parser_is_left_unmentioned(kind):
 
 def test_the_defaults_that_are_given_in_words():
     entries = collect_entries("app")
-    assert entries["taskKillGracePeriodSeconds"].if_omitted == f"`{DEFAULT_KILL_GRACE_SECONDS:g}`"
+    assert entries["taskKillGracePeriodSeconds"].if_omitted.startswith(f"`{DEFAULT_KILL_GRACE_SECONDS:g}`, or with")
 
     database = parse_app(complete("app", entries["container.volumes"].example))
     assert database.container.type == "DOCKER"

@@ -6,9 +6,10 @@ import json
 from typing import Any
 
 import pytest
+import yaml
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings, predict_task_warnings
+from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings, predict_task_warnings, warn_of_short_grace
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import DurationInfo, Label, Labels
@@ -17,6 +18,7 @@ from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import CHECK_HOST, KILLED_AFTER, label_value
 from mesosctl.shared.marathon_model.validation import check_host_violations
+from mesosctl.support.snippets import is_snippet_line
 from tests.unit.marathon_core import World
 
 OPTIONS = Options(role="store", principal="marathon")
@@ -70,6 +72,50 @@ def test_an_uncovered_volume_of_the_image_gets_a_warning(path: str, count: int) 
     for warnings in (list_task_warnings, predict_task_warnings):
         codes = [warning.code for warning in warnings(world.marathon, world.marathon.specs["/blog/mq"])]
         assert codes == ["uncovered-volume"] * count
+
+
+@pytest.mark.parametrize(("disposable", "count"), [("", 1), ("/cache", 1), ("/cache, /var/lib/mq/", 0)])
+def test_an_app_without_volumes_is_told_the_lines_that_keep_its_data(disposable: str, count: int) -> None:
+    app = broker() | {"labels": {"MESOSCTL_DISPOSABLE_VOLUMES": disposable}}
+    app["container"]["volumes"] = []
+    world, task_id = running(app)
+    world.status(task_id)
+    warnings = list(list_task_warnings(world.marathon, world.marathon.specs["/blog/mq"]))
+    assert len(warnings) == count
+
+    for warning in warnings:
+        volumes, labels = (yaml.safe_load(line) for line in warning.fix.splitlines() if is_snippet_line(line))
+        for fields in ({"container": app["container"] | {"volumes": volumes}}, {"labels": labels}):
+            corrected, _ = running(app | fields)
+            assert not list(list_task_warnings(corrected.marathon, corrected.marathon.specs["/blog/mq"]))
+
+
+@pytest.mark.parametrize(
+    ("app", "default", "granted", "is_warned"),
+    [
+        (broker(), 60, 60, False),
+        (broker() | {"taskKillGracePeriodSeconds": 0}, 60, 0, False),
+        (broker() | {"taskKillGracePeriodSeconds": 90}, None, 90, False),
+        (broker(), None, None, True),
+        (WEB, 60, None, False),
+        (WEB, None, None, False),
+    ],
+)
+def test_an_app_with_a_volume_gets_longer_to_stop(
+    app: dict[str, Any], default: int | None, granted: int | None, is_warned: bool
+) -> None:
+    world = World(replace(OPTIONS, volume_grace_period=default))
+    world.put(app)
+    (task,) = world.offer()
+    world.status(task.task_id.value)
+    stored = world.marathon.apps[app["id"]]
+    world.put({"id": app["id"], "instances": 0})
+
+    # The agent uses the task's own policy for a shutdown of the host, and the master for a drain.
+    policy = None if granted is None else KillPolicy(DurationInfo(granted * 10**9))
+    assert (task.kill_policy, world.effects.kills[0][2]) == (policy, policy)
+    assert stored.taskKillGracePeriodSeconds == app.get("taskKillGracePeriodSeconds")
+    assert [warning.code for warning in warn_of_short_grace(world.marathon, stored)] == ["short-grace"] * is_warned
 
 
 def test_a_kill_after_the_grace_period_is_reported_until_the_next_change() -> None:

@@ -1,42 +1,70 @@
-"""Warns if an app may lose data or unfinished work. The evidence comes from the app's tasks, not from its definition.
+"""Warns if an app may lose data or unfinished work.
 
-There are two warnings:
-
-- An app has persistent volumes, but its Docker image declares a `VOLUME` at a path where none of them is mounted. Such
-  a path is called "uncovered".
-- Tasks were killed because they did not exit within their grace period.
-
-Marathon's API shows both warnings in an app's overview. A dry run reports only uncovered paths.
+- Its Docker image declares a `VOLUME` at a path where the app mounts nothing. Such a path is called "uncovered".
+- Tasks were killed because they did not exit within their grace period. Only an app's overview reports this.
+- It has persistent volumes, but only three seconds to stop. Only the dry run of a release reports this.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import json
+import re
+from collections.abc import Iterator, Sequence
 
+from mesosctl.runtime.marathon.core.grace_periods import has_own_grace_period
 from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.resident_containers import find_uncovered_volumes
 from mesosctl.shared.marathon_model import Pod, RunSpec
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
+from mesosctl.shared.marathon_model.own_labels import DISPOSABLE_VOLUMES
 
 _UNCOVERED_EFFECT = "what is written there will be lost at the next restart"
-_UNCOVERED_FIX = "if that is data, mount a persistent volume at exactly that path"
+_SNIPPET_BREAK = "\n" + " " * 8
+"""Begins a line that users are meant to copy. The commands recognize it by its indentation, and do not wrap it."""
 
 
 def list_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield the warnings for the overview of an app or a pod."""
-    for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
-        message = f"no volume covers the image's VOLUME {path}, so {_UNCOVERED_EFFECT}"
-        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_UNCOVERED_FIX)
+    if paths := find_uncovered_volumes(spec, marathon.instances(spec.id)):
+        message = f"no volume covers the image's VOLUME {', '.join(paths)}, so {_UNCOVERED_EFFECT}"
+        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_suggest_volumes(paths))
     yield from _warn_of_forced_kills(marathon, spec)
 
 
 def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
-    """Yield a dry run's warnings about the paths that the new definition `spec` would leave uncovered."""
-    for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
-        message = f"do not cover the image's VOLUME {path}, so {_UNCOVERED_EFFECT}"
-        yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _UNCOVERED_FIX)
+    """Yield a dry run's warning about the paths that the new definition `spec` would leave uncovered."""
+    if paths := find_uncovered_volumes(spec, marathon.instances(spec.id)):
+        message = f"do not cover the image's VOLUME {', '.join(paths)}, so {_UNCOVERED_EFFECT}"
+        yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _suggest_volumes(paths))
+
+
+def warn_of_short_grace(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
+    """Yield a warning for a release that stops instances with persistent volumes after only three seconds."""
+    if spec.resident and marathon.options.volume_grace_period is None and not has_own_grace_period(spec):
+        message = "it has a persistent volume, but is killed 3 s after SIGTERM, which may lose its latest writes"
+        fix = f"set {_get_grace_field(spec)}: 60, or tasks.volume_grace_period in the inventory"
+        yield Finding(Code.SHORT_GRACE, spec.id, "/", message, fix)
+
+
+def _suggest_volumes(paths: Sequence[str]) -> str:
+    """Return the advice for uncovered paths, with the lines to add to the definition."""
+    volumes = [f"- {{containerPath: {_quote(path)}, mode: RW, persistent: {{size: 1024}}}}" for path in paths]
+    label = f"{DISPOSABLE_VOLUMES}: {_quote(','.join(paths))}"
+    return (
+        f"to keep it, add to container.volumes (size is in MB):{_SNIPPET_BREAK}{_SNIPPET_BREAK.join(volumes)}\n"
+        f"  If it is only a cache, add to labels:{_SNIPPET_BREAK}{label}"
+    )
+
+
+def _quote(text: str) -> str:
+    """Return the text as a YAML string."""
+    return text if re.fullmatch(r"/[\w./-]*", text) else json.dumps(text)
+
+
+def _get_grace_field(spec: RunSpec) -> str:
+    return "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"
 
 
 def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
@@ -52,7 +80,7 @@ def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarn
         # One event can stand for several kills. Its message begins with "instance on HOST did not stop".
         kill_count = sum(event.count for event in kills)
         message = f"an {kills[-1].message}" + (f" ({kill_count} instances in all)" if kill_count > 1 else "")
-        field = "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"
+        field = _get_grace_field(spec)
         fix = (
             f"it may have lost work. Make the program exit on SIGTERM, or raise {field}. That time must also cover "
             "the longest request, because it replaces the wait for open requests"

@@ -20,7 +20,7 @@ from mesosctl.runtime.marathon.api.context import Context, make_json_response, r
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.forecast import forecast_lack_of_room
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
-from mesosctl.runtime.marathon.api.task_warnings import predict_task_warnings
+from mesosctl.runtime.marathon.api.task_warnings import predict_task_warnings, warn_of_short_grace
 from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.shared.marathon_model.consequences import ClusterServices
@@ -91,6 +91,10 @@ class VerdictRoutes:
         for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids}):
             if spec := find_spec(new_root, id):
                 review.warnings += predict_task_warnings(self._context.marathon, spec)
+
+        # Would restarted instances have enough time to save their data?
+        for spec in filter(None, (find_spec(new_root, id) for id in sorted(restarted_ids))):
+            review.warnings += warn_of_short_grace(self._context.marathon, spec)
 
         # What would the loss of a host do to an app that must run only once?
         for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids, *map(read_id, change.apps)}):

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.balancers import Balancers
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
+from mesosctl.runtime.marathon.core.grace_periods import has_own_grace_period
 from mesosctl.runtime.marathon.core.routes import is_known_to_listen
 from mesosctl.runtime.marathon.core.structs import Condition, Instance, Snapshot
 from mesosctl.shared.marathon_model import App, RunSpec, parse_version
@@ -117,7 +118,7 @@ class Departures:
 
         # An app with its own grace period finishes its requests after SIGTERM, in the time that its author has chosen.
         # The requests of an unhealthy task may never end.
-        awaits_requests = not is_unhealthy and not _has_own_grace_period(app)
+        awaits_requests = not is_unhealthy and not has_own_grace_period(app)
         earliest = now if awaits_requests and self._can_all_confirm(app, kinds) else now + NOTICE_SECONDS
         if BalancerKind.NAMES in kinds:
             earliest = max(earliest, now + DNS_CACHE_SECONDS)
@@ -254,13 +255,6 @@ def _list_ports(instance: Instance) -> tuple[int, ...]:
         for index, port in enumerate(ports_of(instance.app))
     )
     return tuple(port for port in ports if port)
-
-
-def _has_own_grace_period(app: RunSpec) -> bool:
-    if isinstance(app, App):
-        return app.taskKillGracePeriodSeconds is not None
-    lifecycles = (container.lifecycle for container in app.containers)
-    return any(lifecycle and lifecycle.killGracePeriodSeconds is not None for lifecycle in lifecycles)
 
 
 def _speaks_http(app: RunSpec) -> bool:

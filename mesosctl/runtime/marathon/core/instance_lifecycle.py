@@ -47,6 +47,7 @@ from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.departures import Departures
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
 from mesosctl.runtime.marathon.core.fallbacks import DEFAULT_STRATEGY, REMEMBER_SECONDS
+from mesosctl.runtime.marathon.core.grace_periods import make_kill_policy
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
@@ -66,7 +67,6 @@ from mesosctl.runtime.marathon.core.structs import (
     VolumeState,
     derive_app_and_instance_id,
 )
-from mesosctl.runtime.marathon.core.task_info import make_kill_policy
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.containers import KillPolicy
@@ -679,8 +679,8 @@ class KillQueue:
         if isinstance(own, Pod):
             return None
         if isinstance(newest, Pod):
-            return make_kill_policy(own)
-        return max(make_kill_policy(own), make_kill_policy(newest), key=_grace_seconds)
+            return make_kill_policy(own, self._options)
+        return max(make_kill_policy(own, self._options), make_kill_policy(newest, self._options), key=_grace_seconds)
 
 
 def _grace_seconds(policy: KillPolicy | None) -> float:
@@ -810,7 +810,7 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
     tasks = []
     for task in instance.tasks:
         if task.id == task_id:
-            if instance.reservation and status.data is None and task.status:
+            if status.data is None and task.status:
                 # `data` is Docker's description of the container. The master's own updates lack it, so keep the old
                 # data.
                 status = _replace(status, data=task.status.data)

@@ -29,6 +29,7 @@ from mesosctl.runtime.marathon.core import job_runs, timetable
 from mesosctl.runtime.marathon.core.conditions import condition_of
 from mesosctl.runtime.marathon.core.downloads import Downloads
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
+from mesosctl.runtime.marathon.core.grace_periods import make_kill_policy
 from mesosctl.runtime.marathon.core.job_structs import (
     JobChange,
     JobChanged,
@@ -44,7 +45,7 @@ from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Remain
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
 from mesosctl.runtime.marathon.core.set_aside import Faults, check_launch_size
-from mesosctl.runtime.marathon.core.task_info import make_kill_policy, make_task_info
+from mesosctl.runtime.marathon.core.task_info import make_task_info
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus

@@ -790,7 +790,8 @@ class Launcher:
         self._checked_early.discard(instance.id)
 
         if isinstance(spec, Pod):
-            tasks = make_task_group(spec, instance, match, self._options.task_users.choose_account(spec.id), secrets)
+            account = self._options.task_users.choose_account(spec.id)
+            tasks = make_task_group(spec, instance, match, account, secrets, self._options.volume_grace_period)
             group = _Operation.LaunchGroup(
                 make_executor_info(spec, instance, match, self._framework_id),
                 TaskGroupInfo(tuple(map(ask_for_early_check, tasks) if is_checked_early else tasks)),

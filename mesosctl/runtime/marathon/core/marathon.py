@@ -140,7 +140,7 @@ class Marathon:
         secrets: SecretStore | None = None,
     ) -> None:
         """Create and connect the parts of the core. `random` is used to choose ports and ids."""
-        self._options = options
+        self._options = self.options = options
         self._clock = clock
         self._effects = effects
         self._random = random or Random()

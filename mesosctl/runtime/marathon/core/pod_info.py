@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from mesosctl.runtime.marathon.core.grace_periods import make_container_kill_policy
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.core.structs import Instance
@@ -31,12 +32,11 @@ from mesosctl.runtime.marathon.core.task_info import (
     to_dotted_name,
 )
 from mesosctl.runtime.protocol import tasks
-from mesosctl.runtime.protocol.basics import AgentID, DurationInfo, ExecutorID, FrameworkID, TaskID
+from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.containers import (
     CommandInfo,
     ContainerInfo,
     Environment,
-    KillPolicy,
     LinuxInfo,
     NetworkInfo,
 )
@@ -86,7 +86,12 @@ def make_executor_info(pod: Pod, instance: Instance, match: Match, framework_id:
 
 
 def make_task_group(
-    pod: Pod, instance: Instance, match: Match, task_user: str | None = None, secrets: SecretValues = NO_SECRETS
+    pod: Pod,
+    instance: Instance,
+    match: Match,
+    task_user: str | None = None,
+    secrets: SecretValues = NO_SECRETS,
+    volume_grace_period: float | None = None,
 ) -> Iterator[TaskInfo]:
     """Yield one task for each of the pod's containers, in their order.
 
@@ -116,7 +121,7 @@ def make_task_group(
             ),
             container=_make_container_info(pod, container, secrets),
             health_check=_make_health_check(container.healthCheck, container_ports) if container.healthCheck else None,
-            kill_policy=_make_kill_policy(container),
+            kill_policy=make_container_kill_policy(pod, container, volume_grace_period),
             labels=make_labels({**pod.labels, **container.labels, **_make_check_labels(container.healthCheck)}),
             discovery=_make_discovery_info(pod, container_ports),
             limits=make_limits(container.resourceLimits),
@@ -258,12 +263,6 @@ def _make_health_check(check: PodHealthCheck, container_ports: _HostPorts) -> ta
         consecutive_failures=check.maxConsecutiveFailures,
         grace_period_seconds=float(check.gracePeriodSeconds),
     )
-
-
-def _make_kill_policy(container: PodContainer) -> KillPolicy | None:
-    if container.lifecycle is None or container.lifecycle.killGracePeriodSeconds is None:
-        return None
-    return KillPolicy(DurationInfo(round(container.lifecycle.killGracePeriodSeconds * 10**9)))
 
 
 def _make_discovery_info(pod: Pod, container_ports: _HostPorts) -> DiscoveryInfo:

@@ -1,9 +1,9 @@
-"""Prevents two kinds of data loss in the Docker containers of apps with persistent volumes.
+"""Prevents two kinds of data loss in the Docker containers of apps.
 
 First, programs such as RabbitMQ store their data under the host name, and Docker chooses a random host name for each
-container. After a restart, the program would not find its data. So an instance gets a *lasting* host name at its first
-launch, and keeps that name for all later containers. The name consists of the app's id and the lowest free number. An
-instance that is already running keeps the name that Docker gave it.
+container. After a restart, the program would not find its data. So an instance with persistent volumes gets a *lasting*
+host name at its first launch, and keeps that name for all later containers. The name consists of the app's id and the
+lowest free number. An instance that is already running keeps the name that Docker gave it.
 
 Second, an image may declare a `VOLUME` at a path where the app mounts nothing. Docker then stores that path's data in
 an anonymous volume, which the next container does not get. Such a path is *uncovered*, and `find_uncovered_volumes`
@@ -25,6 +25,7 @@ import msgspec
 
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, RunSpec
+from mesosctl.shared.marathon_model.own_labels import DISPOSABLE_VOLUMES
 
 _LONGEST_STEM = 55
 """The greatest length of the part of a host name before the number. A whole host name has at most 63 characters."""
@@ -92,13 +93,14 @@ def with_running_hostname(instance: Instance) -> Instance:
 def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
     """Return the `VOLUME` paths of the app's image where the app mounts nothing.
 
-    Only apps with persistent volumes are checked. The paths are known only if one of the instances runs that image.
+    The paths are known only if one of the instances runs that image. Those in the label `DISPOSABLE_VOLUMES` are left
+    out.
 
     For example, an image declares `VOLUME /var/lib/db`. A mount at `/var/lib` does not cover this path, because Docker
     still mounts an anonymous volume at `/var/lib/db`. A mount at `/var/lib/db/data` counts as covering the path,
     because the app's author has chosen which part to keep.
     """
-    if not (app.resident and isinstance(app, App) and _get_image(app)):
+    if not (isinstance(app, App) and _get_image(app)):
         return []
 
     configs = (
@@ -109,7 +111,10 @@ def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[
     mounted = [PurePosixPath(path) for path in _list_mount_points(app)]
     # A volume at exactly the declared path always covers that path, even if it is a secret or is read-only.
     volume_paths = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
-    paths = sorted({posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared} - volume_paths)
+    disposable = {posixpath.normpath(path.strip()) for path in app.labels.get(DISPOSABLE_VOLUMES, "").split(",")}
+    paths = sorted(
+        {posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared} - volume_paths - disposable
+    )
     uncovered = [path for path in paths if not any(mount.is_relative_to(path) for mount in mounted)]
     return uncovered[:_MAX_REPORTED_VOLUMES]
 

@@ -17,6 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, make_never_root_parameters
+from mesosctl.runtime.marathon.core.grace_periods import make_kill_policy
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.options import Options
@@ -24,7 +25,6 @@ from mesosctl.runtime.marathon.task_users import NOBODY
 from mesosctl.runtime.protocol import tasks
 from mesosctl.runtime.protocol.basics import (
     AgentID,
-    DurationInfo,
     ExecutorID,
     Label,
     Labels,
@@ -36,7 +36,6 @@ from mesosctl.runtime.protocol.containers import (
     CommandInfo,
     ContainerInfo,
     Environment,
-    KillPolicy,
     NetworkInfo,
     TTYInfo,
 )
@@ -116,7 +115,7 @@ def make_task_info(
         container=None if has_custom_executor else container,
         health_check=_make_agent_health_check(app, health_check, match.ports) if health_check else None,
         check=_make_agent_check(app, match.ports),
-        kill_policy=make_kill_policy(app),
+        kill_policy=make_kill_policy(app, options),
         data=app.cmd.encode() if has_custom_executor and app.cmd else None,
         labels=make_labels(app.labels | (make_check_labels(health_check.host) if health_check else {})),
         discovery=_make_discovery_info(app, match.ports),
@@ -167,12 +166,6 @@ def make_limits(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
 def to_dotted_name(app_id: str) -> str:
     """Return an app's id in the form of a DNS name: `/shop/db` becomes `db.shop`."""
     return ".".join(reversed(app_id.strip("/").split("/")))
-
-
-def make_kill_policy(app: App) -> KillPolicy | None:
-    if app.taskKillGracePeriodSeconds is None:
-        return None
-    return KillPolicy(DurationInfo(app.taskKillGracePeriodSeconds * 10**9))
 
 
 def make_environment(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:

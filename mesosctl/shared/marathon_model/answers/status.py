@@ -157,7 +157,7 @@ class WarningCode(StrEnum):
     GRACE_EXCEEDED = "grace-exceeded"
     """Since the last change, a task had to be killed because it did not stop in time."""
     UNCOVERED_VOLUME = "uncovered-volume"
-    """An app has persistent volumes, but none at a path that its Docker image declares as a `VOLUME`."""
+    """An app has no volume at a path that its Docker image declares as a `VOLUME`."""
 
 
 class AppWarning(_Answer, frozen=True, kw_only=True):

@@ -97,7 +97,7 @@ class Code(StrEnum):
     NO_EFFECT = "no-effect"
     """A field or label that is ignored without harm."""
     UNCOVERED_VOLUME = "uncovered-volume"
-    """An app has persistent volumes, but none at a path that its Docker image declares as a `VOLUME`.
+    """An app has no volume at a path that its Docker image declares as a `VOLUME`.
 
     Marathon can report this only if the app already runs that image.
     """
@@ -109,6 +109,8 @@ class Code(StrEnum):
     """A secret that other accounts of the agent's host can read."""
     ABRUPT_STOP = "abrupt-stop"
     """A program that would be killed without its grace period."""
+    SHORT_GRACE = "short-grace"
+    """An app with a persistent volume has only the executor's three seconds to stop."""
     VOLUME_OWNER = "volume-owner"
     """A volume that the image's user may be unable to write to."""
     NOT_REPLACED = "not-replaced"
