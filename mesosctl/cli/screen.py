@@ -118,6 +118,12 @@ def echo(
     click.echo(text, err=err or screen.stream is sys.stderr, nl=nl, color=False if strip_colours else None)
 
 
+def echo_task_output(text: str, *, err: bool = False, nl: bool = True) -> None:
+    """Print what a task has written. Its control sequences are escaped on a terminal, which would execute them."""
+    stream = sys.stderr if err else screen.stream
+    echo(text, escape=stream.isatty(), err=err, nl=nl)
+
+
 def get_line_width(*, err: bool = False) -> int:
     """Return the terminal's width in characters, or `sys.maxsize` if the text does not go to a terminal.
 

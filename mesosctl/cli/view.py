@@ -19,7 +19,7 @@ from typing import ClassVar, Generic, Protocol, TypeVar
 
 from mesosctl.cli import envelope
 from mesosctl.cli.screen import Fields
-from mesosctl.errors import ExitCode, RefusedError
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 
 
 class ShownPlan(Protocol):
@@ -54,6 +54,8 @@ class View(Generic[P, R]):
     """
     yes_option: ClassVar[str] = "--yes"
     """The option that skips the confirmation. The error message recommends it if nobody is at the terminal."""
+    failure: MesosctlError | None = None
+    """The document's `error`, if the operation has raised none although its outcome is a failure."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         """Print what will be done. In a dry run, print what would be done."""
@@ -159,7 +161,7 @@ class Presenter(Generic[P, R]):
 
     def conclude(self) -> ExitCode:
         """Print the document, if one was requested, and return the command's exit code."""
-        return envelope.conclude(self._exit_code, self._collect_fields)
+        return envelope.conclude(self._exit_code, self._collect_fields, self._view.failure)
 
     def _collect_fields(self) -> Fields:
         return self._view.document(self._plan, self._outcome) | self._shared_fields()

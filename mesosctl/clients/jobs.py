@@ -105,14 +105,13 @@ class JobClient:
         """
         return self.marathon.log_part(f"job:{id}", task, file, **position)
 
-    def deploy_group(self) -> str | None:
-        """Return the first Marathon group that the user's account may deploy to, or None if the account is not so
-        limited.
+    def deploy_groups(self) -> list[str] | None:
+        """Return the groups that the user's account may deploy to, or None if the account is not so limited.
 
         Only accounts of the kind `deploy` are limited to certain groups.
         """
         login = self._request_for_job(None, "GET", "/v2/login").get("login") or {}
-        return str(login["groups"][0]) if login.get("kind") == "deploy" else None
+        return list(login["groups"]) if login.get("kind") == "deploy" else None
 
     def _put(self, job: Json, *, exists: bool, dry_run: bool) -> JobStatus:
         if exists:

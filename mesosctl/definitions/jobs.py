@@ -1,4 +1,4 @@
-"""Builds the definitions of jobs, from files or from a command or an image on the command line.
+"""Builds the definitions of jobs, from the user's files.
 
 A job is a task that Marathon runs to completion, on demand or on a schedule. Job ids use dots, as in `shop.dump`,
 whereas app ids use slashes. `files.read` reads the files, and this module picks out the jobs and normalizes them.
@@ -6,14 +6,12 @@ whereas app ids use slashes. `files.read` reads the files, and this module picks
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from mesosctl.definitions.files import Definition, Json
+from mesosctl.definitions.files import Definition
 from mesosctl.definitions.job_from_app import is_written_like_app, suggest_job
 from mesosctl.errors import UsageError
-from mesosctl.shared.marathon_model.job import ONE_OFF
 
 _READ_ONLY_FIELDS = ("activeRuns", "history", "historySummary")
 """The read-only fields that the API adds when it returns a job."""
@@ -47,22 +45,6 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
                 raise UsageError(f"defines the job {job.id} a second time", where=job.source)
             jobs[job.id] = job
     return list(jobs.values())
-
-
-def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
-    """Return the definition of a job that runs once, with a random id. Marathon removes the job some time after its
-    run.
-
-    Some user accounts may deploy only to one Marathon group. For such a user, pass that group as `group`, and the job
-    is created there. The job's container then gets bridge networking, because such a user may not use the host's
-    network. For other users, pass None.
-    """
-    run: Json = {"cpus": cpus, "mem": mem, "disk": 0}
-    if cmd:
-        run["cmd"] = cmd
-    if image:
-        run |= {"docker": {"image": image}, "networks": [{"mode": "container/bridge"}] if group else []}
-    return {"id": job_id(f"{group or ''}/run-{secrets.token_hex(4)}"), "labels": {ONE_OFF: "true"}, "run": run}
 
 
 def _extract_jobs(definition: Definition) -> Iterator[Definition]:

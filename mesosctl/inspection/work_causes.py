@@ -181,8 +181,8 @@ def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
 
     if jobs := status.blocked_jobs:
         lines = [f"{job.id} starts no run while {job.run_id} is active on the unreachable {job.host}" for job in jobs]
-        stop = f"/v1/jobs/{jobs[0].id}/runs/{jobs[0].run_id}/actions/stop"
-        fix = f"bring the host back; or, if the run cannot still be working there, stop it: mesosctl api -X POST {stop}"
+        stop = f"mesosctl job stop {jobs[0].id} {jobs[0].run_id}"
+        fix = f"bring the host back; or, if the run cannot still be working there, stop it: {stop}"
         hosts = tuple(dict.fromkeys(job.host for job in jobs))
         ids = tuple(job.id for job in jobs)
         yield Problem(JOB_BLOCKED, hosts, _join_first_lines(lines), fix, title="jobs miss their runs", apps=ids)

@@ -86,6 +86,33 @@ def test_a_dry_run_and_the_real_run_give_the_same_warning_about_a_schedule(marat
         assert [finding["code"] for finding in json.loads(out)["findings"]] == ["ambiguous-schedule"]
 
 
+def test_deploy_user_runs_a_command_with_an_apps_settings_but_without_its_volume(marathon: SecuredMarathon) -> None:
+    assert marathon.request("PUT", "/v2/secrets/store/key", {"value": "hunter2"}).status == 201
+    app = {
+        **SMALL,
+        "id": "/store/db",
+        "cmd": "sleep 1000",
+        "instances": 0,
+        "user": "nobody",
+        "env": {"MODE": "live", "KEY": {"secret": "key"}},
+        "secrets": {"key": {"source": "store/key"}},
+        "container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 1}}]},
+    }
+    assert marathon.request("POST", "/v2/apps", app).status == 201
+
+    command = 'echo "$MODE ${#KEY} $(id -un)"; test -e data || exit 3'
+    code, out, err = job(marathon, "run", "--app", "store/db", "--cmd", command, login="ci", given="lost")
+    assert (code, "live 7 nobody\n" in out, "the input is ignored" in err) == (3, True, True), err
+    assert [each["id"] for each in marathon.get("/v1/jobs").json if "-run-" in each["id"]] == []
+
+
+def test_time_limit_stops_a_stuck_run(marathon: SecuredMarathon) -> None:
+    stuck = {"id": "stuck", "run": SMALL | {"cmd": "sleep 1000", "timeoutSeconds": 1}}
+    assert marathon.request("POST", "/v1/jobs", stuck).status == 201
+    code, _, err = job(marathon, "run", "stuck")
+    assert (code, "not finished within 1 s (timeoutSeconds)" in err, "input" in err) == (1, True, False), err
+
+
 def test_ctrl_c_stops_a_one_off_job_and_leaves_nothing(marathon: SecuredMarathon) -> None:
     process = start(marathon, "run", "--cmd", "trap 'echo bye; exit' TERM; echo ready; sleep 1000 & wait")
     assert process.stdout is not None

@@ -61,6 +61,8 @@ TOUR = """
 0 job logs: dump => 42 dumped
 0 job list: => dump
 0 job history: dump
+0 job show: dump => succeeded
+0 job stop: dump
 0 job destroy: dump --yes
 0 nodes: => h1
 0 tasks: => /web

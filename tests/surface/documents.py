@@ -73,6 +73,8 @@ TOUR = """
 1 job run: dump
 0 job list:
 0 job history: dump
+0 job show: dump
+0 job stop: dump
 0 job destroy: dump --yes
 0 app list:
 0 app show: web

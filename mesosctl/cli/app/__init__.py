@@ -11,6 +11,8 @@ from collections.abc import Iterator, Mapping
 
 import click
 
+from mesosctl.cli.aliases import GroupWithAliases
+
 COMMANDS = {
     "apply": "apply:apply",
     "run": "run:run",
@@ -30,7 +32,7 @@ COMMANDS = {
 }
 """For each subcommand, where this package defines it, as `module:attribute`."""
 FOREIGN_COMMANDS = {
-    **dict.fromkeys(("delete", "remove", "rm", "down"), "destroy"),
+    **dict.fromkeys(("delete", "rm", "down"), "destroy"),
     **dict.fromkeys(("create", "deploy", "up"), "apply"),
     **dict.fromkeys(("get", "ls", "ps"), "list"),
     **dict.fromkeys(("describe", "inspect", "status"), "show"),
@@ -59,7 +61,7 @@ class _LazyCommands(Mapping[str, click.Command]):
         return len(COMMANDS)
 
 
-class _AppGroup(click.Group):
+class _AppGroup(GroupWithAliases):
     """A click group that suggests the right subcommand to someone who types a subcommand of another tool."""
 
     def resolve_command(

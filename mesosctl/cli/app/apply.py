@@ -17,7 +17,7 @@ from mesosctl.cli.common import var_option, yes_option
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
-from mesosctl.cli.output.jobs import ApplyJobsView
+from mesosctl.cli.output.jobs import ApplyJobsView, GroupJobsReport
 from mesosctl.cli.output.verdict import accept_mistake_option, build_findings_document
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
@@ -42,6 +42,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
     is_flag=True,
     help="Afterwards, destroy the apps and pods that are in the files' groups but not in the files.",
 )
+@click.option("--with-jobs", is_flag=True, help="With --prune, also destroy such jobs, and stop their runs.")
 @click.option(
     "-g",
     "--group",
@@ -59,6 +60,7 @@ def apply(
     file_variables: Variables,
     rollback: bool,
     prune: bool,
+    with_jobs: bool,
     groups: tuple[str, ...],
     accepted: tuple[str, ...],
     yes: bool,
@@ -93,6 +95,7 @@ def apply(
         options=options,
         rolls_back=rollback,
         prunes=prune,
+        prunes_jobs=with_jobs,
         pruned_groups=groups,
         force=force,
         accepted=accepted,
@@ -105,30 +108,37 @@ class ApplyView(AppsView[ApplyPlan]):
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__(quiet=quiet)
-        self._jobs = ApplyJobsView()
+        self._jobs = ApplyJobsView(quiet=quiet)
+        self._obsolete_jobs = GroupJobsReport(quiet=quiet)
 
     def show_plan(self, plan: ApplyPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
         if plan.jobs:
             self._jobs.show_plan(plan.jobs, dry_run=dry_run)
+        self._obsolete_jobs.show_plan(plan.obsolete_jobs, dry_run=dry_run)
 
     def show_event(self, event: AppEvent) -> None:
         if isinstance(event, JobApplied):
-            self._jobs.events.append(event)
-            if not self.quiet:
-                self._jobs.show_event(event)
+            self._jobs.receive_event(event)
+        self._obsolete_jobs.show_event(event)
         super().show_event(event)
 
     def document(self, plan: ApplyPlan | None, outcome: AppsOutcome | None) -> Fields:
         """Return the fields for --output.
 
         The base class supplies the fields about apps. If the files also define jobs, this method adds the field `jobs`,
-        and extends `findings` with Marathon's findings about the jobs.
+        and extends `findings` with Marathon's findings about the jobs. `--prune` adds `jobs` and `remaining_jobs`.
         """
         document = super().document(plan, outcome)
-        if plan and plan.jobs:
-            document["jobs"] = self._jobs.document(plan.jobs, outcome=None)["jobs"]
+        if plan is None:
+            return document
+
+        if plan.jobs:
             document["findings"] = [*build_findings_document(plan.verdict), *build_findings_document(plan.jobs.verdict)]
+        if plan.jobs or plan.pruned_groups:
+            document["jobs"] = [*self._jobs.list_changes(plan.jobs), *self._obsolete_jobs.list_changes()]
+        if plan.pruned_groups:
+            document["remaining_jobs"] = plan.obsolete_jobs.remaining_ids
         return document
 
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
@@ -137,7 +147,7 @@ class ApplyView(AppsView[ApplyPlan]):
             # `will(dry_run)` is the word "will", or "would" in a dry run.
             echo(f"the group {group.id} {will(dry_run)} {_describe_group_change(group)}", escape=True)
         super().show_changes(plan, dry_run=dry_run)
-        if plan.pruned_groups and not plan.select_changes(ChangeKind.DESTROY):
+        if plan.pruned_groups and not (plan.select_changes(ChangeKind.DESTROY) or plan.obsolete_jobs.removals):
             echo(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy", escape=True)
 
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:

@@ -1,17 +1,18 @@
 """The command group `mesosctl job`, which manages jobs: commands that Marathon runs once or on a schedule.
 
-`change` has the subcommands that create and destroy jobs, `run` those that start a job and print its output, and `show`
-those that list jobs and their runs.
+`change` has the subcommands that create and destroy jobs, `run` those that start and stop a job and print its output,
+and `show` those that list jobs and their runs.
 """
 
 from __future__ import annotations
 
 import click
 
+from mesosctl.cli.aliases import GroupWithAliases
 from mesosctl.cli.job import change, run, show
 
 
-@click.group(short_help="Run commands once or on a schedule, and show their results.")
+@click.group(cls=GroupWithAliases, short_help="Run commands once or on a schedule, and show their results.")
 def job() -> None:
     """Run commands once or on a schedule, and show their results.
 
@@ -29,5 +30,5 @@ def job() -> None:
     """
 
 
-for command in (change.apply, show.list_, run.run, show.history, run.logs, change.destroy):
+for command in (change.apply, show.list_, show.show, run.run, run.stop, show.history, run.logs, change.destroy):
     job.add_command(command)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import dry_run_option, ignored_yes_option, var_option, yes_option
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, var_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
@@ -31,6 +31,7 @@ from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
 @var_option
 @accept_mistake_option
+@quiet_option
 @dry_run_option
 @connection_options
 @ignored_yes_option
@@ -38,6 +39,7 @@ def apply(
     files: tuple[str, ...],
     file_variables: Variables,
     accepted: tuple[str, ...],
+    quiet: bool,
     dry_run: bool,
     connection: ClusterConnection,
 ) -> ExitCode:
@@ -54,9 +56,8 @@ def apply(
       mesosctl job apply job.yaml
     """
     definitions = as_jobs(read_all(files, file_variables))
-    return perform_on_marathon(
-        ApplyJobs(definitions=definitions, accepted=accepted), ApplyJobsView(), connection, dry_run=dry_run
-    )
+    operation = ApplyJobs(definitions=definitions, accepted=accepted)
+    return perform_on_marathon(operation, ApplyJobsView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 @click.command(short_help="Delete jobs, with their schedules and history.")
@@ -69,14 +70,21 @@ def apply(
     help="Also stop runs that are in progress. Without this option, a running job is not deleted.",
 )
 @yes_option
+@quiet_option
 @dry_run_option
 @connection_options
-def destroy(ids: tuple[str, ...], force: bool, yes: bool, dry_run: bool, connection: ClusterConnection) -> ExitCode:
+def destroy(
+    ids: tuple[str, ...], force: bool, yes: bool, quiet: bool, dry_run: bool, connection: ClusterConnection
+) -> ExitCode:
     """Delete jobs, with their schedules and history.
+
+    `mesosctl job remove` is another name for this command.
 
     \b
     Example:
       mesosctl job destroy shop.dump
     """
     operation = DestroyJobs(ids=[job_id(id) for id in ids], stop_runs=force)
-    return perform_on_marathon(operation, DestroyJobsView(), connection, dry_run=dry_run, yes=yes)
+    return perform_on_marathon(
+        operation, DestroyJobsView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet
+    )

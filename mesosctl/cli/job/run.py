@@ -1,31 +1,36 @@
-"""The commands `mesosctl job run`, which starts a job on Marathon, and `mesosctl job logs`, which prints its output.
+"""The commands `mesosctl job run`, `job stop` and `job logs`, which start and stop a job, and print its output.
 
 A job is a command or an image that runs until it exits. Each execution of a job is a *run*. `job run` either starts a
-stored job, or creates a temporary job from `--cmd` or `--image`.
+stored job, or creates a temporary job from `--cmd`, `--image` and `--app`.
 
-`job run` never asks for confirmation, but `ignored_yes_option` lets a script pass `--yes` anyway.
+These commands never ask for confirmation, but `ignored_yes_option` lets a script pass `--yes` anyway.
 """
 
 from __future__ import annotations
 
+import os
+import stat
+import struct
 from contextlib import nullcontext, suppress
 from functools import partial
 
 import click
 
-from mesosctl.cli.common import dry_run_option, ignored_yes_option, treat_termination_as_interrupt
-from mesosctl.cli.connection import connection_options
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, treat_termination_as_interrupt
+from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.envelope import with_output_document
-from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
+from mesosctl.cli.output.job_runs import RunJobView, StopJobView, show_remark, write_output
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.definitions.jobs import job_id
+from mesosctl.definitions.one_off_jobs import DEFAULT_CPUS, DEFAULT_MEM, MIN_CPUS, MIN_MEM, OneOffTask
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_runs import copy_output
-from mesosctl.operations.apps.job_run import OneOffTask, RunJob
+from mesosctl.operations.apps.job_run import RunJob
+from mesosctl.operations.apps.job_stop import StopJob
 
-_CPUS, _MEM = 0.1, 128.0
-"""The default CPUs and memory (in MB) of a job that is created from `--cmd` or `--image`."""
+_SECONDS = click.FloatRange(min=0.1)
+_MAX_TIMEOUT_SECONDS = 10**9
 
 
 @click.command(short_help="Run a job now, and show its output.")
@@ -34,13 +39,25 @@ _CPUS, _MEM = 0.1, 128.0
 @click.option("--cmd", metavar="COMMAND", help="Run this shell command instead of a stored job.")
 @click.option("--image", metavar="IMAGE", help="Run this Docker image instead of a stored job.")
 @click.option(
-    "--cpus",
-    type=click.FloatRange(min=0.01),
-    metavar="N",
-    help=f"CPUs to reserve for --cmd or --image. Default: {_CPUS}.",
+    "--app",
+    metavar="ID",
+    shell_complete=complete_id,
+    help="Run --cmd with this app's image, variables and secrets. --image replaces the image.",
 )
 @click.option(
-    "--mem", type=click.FloatRange(min=32), metavar="MB", help=f"Memory for --cmd or --image, in MB. Default: {_MEM:g}."
+    "--cpus",
+    type=click.FloatRange(min=MIN_CPUS),
+    metavar="N",
+    help=f"CPUs to reserve for --cmd or --image. Default: those of --app, or {DEFAULT_CPUS}.",
+)
+@click.option(
+    "--mem",
+    type=click.FloatRange(min=MIN_MEM),
+    metavar="MB",
+    help=f"Memory for --cmd or --image, in MB. Default: that of --app, or {DEFAULT_MEM:g}.",
+)
+@click.option(
+    "--timeout", type=_SECONDS, metavar="SECONDS", help="Stop the run and fail if it has not finished after this time."
 )
 @click.option(
     "--wait/--no-wait",
@@ -56,8 +73,10 @@ def run(
     id: str | None,
     cmd: str | None,
     image: str | None,
+    app: str | None,
     cpus: float | None,
     mem: float | None,
+    timeout: float | None,
     wait: bool,
     quiet: bool,
     dry_run: bool,
@@ -68,13 +87,22 @@ def run(
     ID is a job that you created with `job apply`. To run something only once, pass --cmd or --image instead. mesosctl
     then creates a temporary job, and removes it afterwards.
 
+    With --app, the command runs in a new task with the settings of that app, as a database migration needs. It does not
+    get the app's volumes or ports. You need the right to deploy the app.
+
     Ctrl-C stops the run. mesosctl exits with the job's exit code, or with 1 if the run fails without an exit code.
 
     \b
     Examples:
       mesosctl job run shop.dump
       mesosctl job run --cmd 'df -h'
+      mesosctl job run --app /shop/web --cmd './migrate'
     """
+    if app is not None and (id or not app or not cmd):
+        raise UsageError("--app needs an app's id and --cmd, and no job's id", fix="write: --app APP --cmd COMMAND")
+    if app and image == "":
+        # A script's variable is probably unset. The command must not run in the app's old image instead.
+        raise UsageError("--image is empty", fix="name an image, or omit --image to use the app's")
     has_id, has_own_program = bool(id), bool(cmd or image)
     if has_id == has_own_program:  # both or neither
         raise UsageError("pass either the id of a job, or --cmd or --image", fix="see: mesosctl job list")
@@ -82,9 +110,14 @@ def run(
         raise UsageError("--cpus and --mem work only with --cmd or --image", fix="change the job's definition")
     if not id and not wait:
         raise UsageError("--no-wait works only with a stored job", fix="store it with `mesosctl job apply`")
+    if timeout and not timeout <= _MAX_TIMEOUT_SECONDS:  # This also catches "nan".
+        raise UsageError(f"--timeout must be at most {_MAX_TIMEOUT_SECONDS} seconds", fix="omit it for no limit")
+    if timeout and not wait:
+        raise UsageError("--timeout and --no-wait cannot be combined", fix="set run.timeoutSeconds in the job instead")
 
-    job = job_id(id) if id else OneOffTask(cmd=cmd, image=image, cpus=cpus or _CPUS, mem=mem or _MEM)
-    operation, view = RunJob(job=job, write=write_output, wait=wait), RunJobView(quiet=quiet)
+    job = job_id(id) if id else OneOffTask(cmd=cmd, image=image, app=app, cpus=cpus, mem=mem)
+    operation = RunJob(job=job, write=write_output, wait=wait, timeout=timeout)
+    view = RunJobView(quiet=quiet, has_input=_has_unread_input)
 
     treat_termination_as_interrupt()
     code = perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
@@ -94,6 +127,53 @@ def run(
     if view.failed:
         raise click.exceptions.Exit(view.failed.exit_code or ExitCode.FAILED)
     return code
+
+
+def _has_unread_input() -> bool:
+    """Return whether a pipe or a file on standard input has data, without taking that data away from a script."""
+    import fcntl
+    import termios
+
+    try:
+        mode = os.fstat(0).st_mode
+        if not (stat.S_ISFIFO(mode) or stat.S_ISREG(mode)):
+            return False
+        (size,) = struct.unpack("i", fcntl.ioctl(0, termios.FIONREAD, bytes(4)))
+    except OSError:
+        return False
+    return bool(size)
+
+
+@click.command(short_help="Stop a job's active runs.")
+@with_output_document("job stop")
+@click.argument("id")
+@click.argument("run_id", metavar="[RUN]", required=False)
+@click.option("--wait/--no-wait", default=True, show_default=True, help="Wait until the runs have ended.")
+@click.option(
+    "--timeout", type=_SECONDS, default=600.0, show_default=True, metavar="SECONDS", help="How long to wait for that."
+)
+@quiet_option
+@dry_run_option
+@connection_options
+@ignored_yes_option
+def stop(
+    id: str, run_id: str | None, wait: bool, timeout: float, quiet: bool, dry_run: bool, connection: ClusterConnection
+) -> ExitCode:
+    """Stop a job's active runs.
+
+    With RUN, only that run is stopped. A stopped run counts as failed, and is not retried. The job and its schedule
+    stay as they are.
+
+    A run on an unreachable agent ends at once. Its command may still be running, and is killed when the agent returns.
+
+    \b
+    Example:
+      mesosctl job stop shop.dump
+    """
+    if run_id == "":
+        raise UsageError("RUN is empty", fix="pass the id of a run, or omit it to stop all runs")
+    operation = StopJob(id=job_id(id), run_id=run_id, wait=wait, timeout=timeout)
+    return perform_on_marathon(operation, StopJobView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
 @click.command(short_help="Show the output of a job's run.")

@@ -1,4 +1,4 @@
-"""The commands `mesosctl job list` and `mesosctl job history`, which show Marathon's jobs and their runs.
+"""The commands `mesosctl job list`, `job show` and `job history`, which show Marathon's jobs and their runs.
 
 They change nothing. `inspection/apps/job_runs.py` fetches the data, and `cli/output/job_runs.py` formats it.
 """
@@ -9,7 +9,14 @@ import click
 
 from mesosctl.cli.common import output_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.output.job_runs import build_history_document, build_jobs_document, show_history, show_jobs
+from mesosctl.cli.output.job_runs import (
+    build_history_document,
+    build_job_document,
+    build_jobs_document,
+    show_history,
+    show_job,
+    show_jobs,
+)
 from mesosctl.cli.screen import render
 from mesosctl.definitions.jobs import job_id
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -23,6 +30,23 @@ def list_(output: str, connection: ClusterConnection) -> None:
     """List the jobs with their next run and their last result."""
     jobs = list_jobs(connection)
     render(jobs, output, text=show_jobs, document=build_jobs_document)
+
+
+@click.command(short_help="Show a job's schedule, state and definition.")
+@click.argument("id")
+@output_option
+@connection_options
+def show(id: str, output: str, connection: ClusterConnection) -> None:
+    """Show a job's schedule, state and definition.
+
+    The state is the job's active runs and its last result. `mesosctl job apply` accepts the output of `--output yaml`.
+
+    \b
+    Example:
+      mesosctl job show shop.dump
+    """
+    job = fetch_job_with_runs(connection, job_id(id))
+    render(job, output, text=show_job, document=build_job_document)
 
 
 @click.command(short_help="Show a job's active, finished and missed runs.")

@@ -1,4 +1,4 @@
-"""Prints the output of `mesosctl job run`, `job logs`, `job list` and `job history`.
+"""Prints the output of `mesosctl job run`, `job stop`, `job logs`, `job list`, `job show` and `job history`.
 
 A job is a command that Marathon runs once or on a schedule, and each execution of it is a "run". The functions that end
 in `_document` build the data for `--output json` or `yaml`.
@@ -7,18 +7,20 @@ in `_document` build the data for `--output json` or `yaml`.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
 import msgspec
 
 from mesosctl.cli.common import print_table
-from mesosctl.cli.screen import Fields, echo, show_would_change
+from mesosctl.cli.screen import Fields, echo, echo_task_output, format_yaml, show_would_change
 from mesosctl.cli.view import MarathonView
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inspection.apps.job_runs import ListedRun, describe_trouble, find_last_result, merge_runs
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
+from mesosctl.operations.apps.job_stop import JobStopPlan
+from mesosctl.operations.apps.jobs import extract_definition
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
 from mesosctl.support.text import format_duration
 
@@ -37,17 +39,24 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
     """Prints the progress and the result of `job run`, and builds its JSON or YAML output.
 
     Messages from mesosctl go to standard error, so that they are not mixed with the job's standard output.
+    `has_input` tells whether somebody has sent input to this process, which a job cannot read.
     """
 
-    def __init__(self, *, quiet: bool) -> None:
+    def __init__(self, *, quiet: bool, has_input: Callable[[], bool]) -> None:
         super().__init__()
         self._quiet = quiet
+        self._has_input = has_input
+        self._has_warned_of_input = False
         self.failed: RunStatus | None = None
         """The run, if it has failed. The `job run` command then exits with the run's exit code."""
 
     def show_plan(self, plan: JobRunPlan, *, dry_run: bool) -> None:
+        self._warn_of_input()
         if dry_run:
-            show_would_change(f"run {plan.title}")
+            show_would_change(f"run {plan.title}" + (f" with the settings of {plan.app}" if plan.app else ""))
+        if plan.omitted_volumes and not self._quiet:
+            paths = ", ".join(plan.omitted_volumes)
+            echo(f"note: the job does not get the volumes of {plan.app}: {paths}", escape=True, err=True)
 
     def show_event(self, event: RunEvent) -> None:
         if isinstance(event, RunStarted) and not self._quiet:
@@ -56,9 +65,12 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
             show_remark(event.job, event.text)
 
     def show_outcome(self, plan: JobRunPlan, outcome: RunStatus) -> None:
+        # Look again, because the program before the pipe may be slow to write.
+        self._warn_of_input()
         if outcome.status == RunState.FAILED:
             self.failed = outcome
-            echo(f"mesosctl: run {outcome.id} of {outcome.job_id} failed: {outcome.message}", escape=True, err=True)
+            self.failure = MesosctlError(f"run {outcome.id} of {outcome.job_id} failed: {outcome.message}")
+            echo(f"mesosctl: {self.failure}", escape=True, err=True)
 
     def exit_code(self, plan: JobRunPlan, outcome: RunStatus | None) -> ExitCode:
         return ExitCode.FAILED if self.failed else super().exit_code(plan, outcome)
@@ -72,6 +84,38 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
         last_known = next((event.run for event in reversed(self.events) if not isinstance(event, RunRemark)), None)
         return {"id": plan.id, "run": _to_plain_data(outcome or last_known)}
 
+    def _warn_of_input(self) -> None:
+        if not self._has_warned_of_input and self._has_input():
+            self._has_warned_of_input = True
+            advice = "to pass input to a command, use `mesosctl app exec`"
+            echo(f"warning: a job gets no standard input, so the input is ignored; {advice}", wrap=True, err=True)
+
+
+class StopJobView(MarathonView[JobStopPlan, RunStatus, Sequence[RunStatus]]):
+    """Prints each run that `job stop` stops."""
+
+    def __init__(self, *, quiet: bool) -> None:
+        super().__init__()
+        self._quiet = quiet
+
+    def show_plan(self, plan: JobStopPlan, *, dry_run: bool) -> None:
+        if dry_run:
+            for run in plan.runs:
+                echo(f"run {run.id} of {plan.id} would be stopped", escape=True)
+        if not plan.runs and not self._quiet:
+            echo(f"{plan.id} has no run to stop", escape=True)
+
+    def show_event(self, event: RunStatus) -> None:
+        if not self._quiet:
+            state = f"has ended: {event.message}" if event.completed_at else "is being stopped"
+            echo(f"run {event.id} of {event.job_id} {state}", escape=True)
+
+    def document(self, plan: JobStopPlan | None, outcome: Sequence[RunStatus] | None) -> Fields:
+        if plan is None:
+            return {}
+        latest = {run.id: run for run in (*plan.runs, *self.events)}
+        return {"id": plan.id, "runs": _to_plain_data(list(latest.values()))}
+
 
 def show_remark(job: str, text: str) -> None:
     """Print a message from mesosctl about a job to standard error."""
@@ -80,7 +124,7 @@ def show_remark(job: str, text: str) -> None:
 
 def write_output(stream: str, text: str) -> None:
     """Copy a piece of a job's output to the matching stream of this process. `stream` is `stdout` or `stderr`."""
-    echo(text, nl=False, err=stream == "stderr")
+    echo_task_output(text, nl=False, err=stream == "stderr")
 
 
 def show_jobs(jobs: Sequence[JobStatus]) -> None:
@@ -97,8 +141,36 @@ def show_jobs(jobs: Sequence[JobStatus]) -> None:
 
 
 def build_jobs_document(jobs: Sequence[JobStatus]) -> object:
-    """Return the jobs in the format of Marathon's API, except that `activeRuns` is present even if it is empty."""
-    return {"jobs": [_to_plain_data(job) | {"activeRuns": _to_plain_data(job.active_runs)} for job in jobs]}
+    return {"jobs": list(map(build_job_document, jobs))}
+
+
+def build_job_document(job: JobStatus) -> object:
+    """Return a job in the format of Marathon's API, except that `activeRuns` is present even if it is empty."""
+    return _to_plain_data(job) | {"activeRuns": _to_plain_data(job.active_runs)}
+
+
+def show_job(job: JobStatus) -> None:
+    """Print a job's schedule, active runs and last result, and then its definition."""
+    echo(f"{job.id}  {job.description}".rstrip(), escape=True)
+    for schedule in job.schedules or ():
+        next_run = f"next run {format_local_time(schedule.next_run_at)}" if schedule.next_run_at else "disabled"
+        echo(f"schedule: {schedule.cron} ({schedule.timezone}), {next_run}", escape=True)
+
+    for run in job.active_runs:
+        place = f" on {run.tasks[-1].host}" if run.tasks and run.status != RunState.INITIAL else ""
+        line = f"active run: {run.id}, created {format_local_time(run.created_at)}, "
+        echo(line + (run.message or _STATE_WORDS.get(run.status, run.status.lower()) + place), escape=True)
+
+    if last := find_last_result(job):
+        line = f"last result: {_describe_result(last)}, {format_local_time(last.finished_at or last.created_at)}"
+        echo(line if last.status == RunState.SUCCESS else f"{line}: {last.message}", escape=True)
+    elif not job.active_runs:
+        echo("it has not run yet")
+
+    definition = extract_definition(job)
+    definition["run"] = _drop_empty_fields(definition["run"])
+    echo()
+    echo(format_yaml(_drop_empty_fields(definition)).rstrip(), escape=True)
 
 
 def show_history(job: JobStatus) -> None:
@@ -163,6 +235,10 @@ def _format_run_duration(run: ListedRun) -> str:
         return "-"
     elapsed = datetime.fromisoformat(run.finished_at) - datetime.fromisoformat(run.created_at)
     return format_duration(elapsed.total_seconds())
+
+
+def _drop_empty_fields(fields: Mapping[str, object]) -> Fields:
+    return {name: value for name, value in fields.items() if value not in ("", {}, [], {"constraints": []})}
 
 
 def _to_plain_data(value: object) -> Any:

@@ -6,6 +6,7 @@ attempt. The output is polled from Marathon, and handed to a callback. The `job`
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable
 
@@ -51,8 +52,10 @@ class RunOutput:
         """The ids of the tasks whose output has been read to its end."""
         self._last_message = ""
 
-    def follow(self, run_id: str) -> RunStatus:
+    def follow(self, run_id: str, timeout: float = math.inf) -> RunStatus:
         """Copy the run's output until the run has finished, and return the run's final status.
+
+        After `timeout` seconds, return the status of the unfinished run instead.
 
         If a task's output cannot be read, the user is told, and the wait continues. Raises MesosctlError if Marathon
         does not respond for `OUTAGE_SECONDS`.
@@ -70,7 +73,7 @@ class RunOutput:
                     what = f"lost contact with Marathon, so the result of run {run_id} is unknown: {error.what}"
                     raise MesosctlError(what, fix=f"see `mesosctl job history {self._id}`") from None
             else:
-                if run.completed_at:
+                if run.completed_at or answered_at - began_at >= timeout:
                     return run
                 # `run.message` says why the run is waiting.
                 if run.message and (run.tasks or answered_at - began_at > _SILENT_WAIT_SECONDS):

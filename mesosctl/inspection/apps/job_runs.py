@@ -1,4 +1,4 @@
-"""Reads Marathon's jobs and their runs, for `mesosctl job list`, `job history` and `job logs`.
+"""Reads Marathon's jobs and their runs, for `mesosctl job list`, `job show`, `job history` and `job logs`.
 
 A job is a one-off or scheduled command, and a "run" is one execution of a job. A run is "missed" if it did not start at
 its scheduled time. Marathon reports a job's active, successful, failed and missed runs separately. This module merges
@@ -53,8 +53,8 @@ def list_jobs(connection: ClusterConnection) -> list[JobStatus]:
 
 
 def fetch_job_with_runs(connection: ClusterConnection, id: str) -> JobStatus:
-    """Return a job with its active runs and its history. Raises NotFound."""
-    return JobClient(connection.marathon).job(id, "activeRuns", "history")
+    """Return a job with its schedule, its active runs and its history. Raises NotFound."""
+    return JobClient(connection.marathon).job(id, "schedules", "activeRuns", "history")
 
 
 def copy_output(

@@ -2,7 +2,7 @@
 
 The command deploys the changed apps and pods together as one "release", and rolls the release back if it fails. Then
 the command stores the jobs. With `--prune`, it finally destroys the apps and pods that the files no longer define, but
-only within the given groups.
+only within the given groups. With `--with-jobs`, it destroys such jobs too.
 
 A `Definition` describes one app, pod, group or job. Its `body` is the JSON object, which has the type `Spec`.
 """
@@ -25,6 +25,7 @@ from mesosctl.inspection.apps.diff import list_differences
 from mesosctl.inspection.apps.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.job_groups import GroupJobs, destroy_group_jobs, find_group_jobs
 from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compare_specs, find_losses
 from mesosctl.operations.apps.release import AppsRelease
@@ -42,6 +43,8 @@ class ApplyPlan(ReleasePlan):
 
     Jobs are stored only after the release has succeeded, because they often need the release's apps.
     """
+    obsolete_jobs: GroupJobs = GroupJobs()
+    """The jobs that are in the pruned groups, but not in the files."""
 
 
 def read_definitions_to_apply(
@@ -64,6 +67,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
     rolls_back: bool = True
     prunes: bool = False
+    prunes_jobs: bool = False
     pruned_groups: Sequence[str] = ()
     """The values of `--group`. If there are no values, `--prune` applies to the groups that the files define."""
     force: bool = False
@@ -114,11 +118,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             jobs = self._make_jobs_operation().plan(connection)
             plan = replace(plan, jobs=jobs, pending=plan.pending or jobs.pending, refusal=jobs.refusal)
 
-        if not pruned or plan.refusal:
-            return plan
-        pruned_specs = [specs.fetch_definition(connection.marathon, change.id) for change in pruned]
-        question = f"Apply this, and destroy {', '.join(change.id for change in pruned)}?"
-        return replace(plan, question=question, losses=find_losses(connection, pruned_specs))
+        return plan if plan.refusal else self._plan_pruning(plan, connection)
 
     def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the release, store the jobs, and then destroy what is pruned."""
@@ -131,11 +131,28 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
         if plan.jobs:
             self._make_jobs_operation().apply(plan.jobs, connection, emit)
+        destroy_group_jobs(connection, plan.obsolete_jobs, emit)
         for change in plan.select_changes(ChangeKind.DESTROY):
             with suppress(NotFound):
                 deployment = specs.destroy(connection.marathon, change.before, force=self.force)
                 release.tracker.follow([change.id], deployment, f"destroy {change.id}", Reached.DESTROYED)
         return release.tracker.conclude()
+
+    def _plan_pruning(self, plan: ApplyPlan, connection: ClusterConnection) -> ApplyPlan:
+        """Return the plan with the obsolete jobs, the data that pruning loses, and the question for the user."""
+        defined_ids = {job.id for job in self.jobs}
+        jobs = find_group_jobs(
+            connection, plan.pruned_groups, destroys=self.prunes_jobs, kept_ids=defined_ids, keeps_temporary=True
+        )
+        plan = replace(plan, obsolete_jobs=jobs)
+
+        app_ids = [change.id for change in plan.select_changes(ChangeKind.DESTROY)]
+        if app_ids:
+            pruned_specs = [specs.fetch_definition(connection.marathon, id) for id in app_ids]
+            plan = replace(plan, losses=find_losses(connection, pruned_specs))
+        if names := [*app_ids, *(f"the job {job.id}" for job in jobs.removals)]:
+            plan = replace(plan, pending=True, question=f"Apply this, and destroy {', '.join(names)}?")
+        return plan
 
     def _make_jobs_operation(self) -> ApplyJobs:
         return ApplyJobs(definitions=self.jobs, accepted=self.accepted, command="app apply")
@@ -149,6 +166,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         """
         if self.pruned_groups and not self.prunes:
             raise UsageError("--group sets the scope of --prune", fix="add --prune")
+        if self.prunes_jobs and not self.prunes:
+            raise UsageError("--with-jobs extends --prune to jobs", fix="add --prune")
         if not self.prunes:
             return []
         if not self.options.wait:

@@ -7,14 +7,19 @@ from dataclasses import dataclass
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import NotFound
+from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import are_locked_only_by_first_start
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.job_groups import GroupJobs, destroy_group_jobs, find_group_jobs
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, find_losses
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model import is_below
 from mesosctl.shared.marathon_model.answers.verdict import Change
+from mesosctl.shared.marathon_model.job import job_path
 from mesosctl.support.frozen import frozen
 
 
@@ -31,6 +36,7 @@ class DestroyTarget:
 class DestroyPlan(AppsPlan):
     targets: tuple[DestroyTarget, ...]
     groups: tuple[str, ...]
+    jobs: GroupJobs
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,24 +48,35 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
 
     names: Sequence[str]
     are_groups: bool = False
+    with_jobs: bool = False
+    """Whether to destroy the jobs in the groups too."""
     options: WaitOptions
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> DestroyPlan:
         """Look up what would be destroyed and which volumes would be lost, and have Marathon check the removal."""
+        if self.with_jobs and not self.are_groups:
+            raise UsageError("--with-jobs works only with --group", fix="to destroy one job: mesosctl job destroy ID")
+
         ids = tuple(dict.fromkeys(map(absolute, self.names)))
-        targets = tuple(DestroyTarget(id=id, contents=self._fetch_contents(connection, id)) for id in ids)
-        specs_to_destroy = {spec["id"]: spec for target in targets for spec in target.contents}
         groups = ids if self.are_groups else ()
+        jobs = find_group_jobs(connection, groups, destroys=self.with_jobs)
+        targets = tuple(target for id in ids if (target := self._fetch_target(connection, id, jobs)))
+        specs_to_destroy = {spec["id"]: spec for target in targets for spec in target.contents}
+        target_ids = tuple(target.id for target in targets)
+        names = [*(specs_to_destroy or target_ids), *(f"the job {job.id}" for job in jobs.removals)]
         plan = DestroyPlan(
             targets=targets,
             groups=groups,
+            jobs=jobs,
             changes=tuple(
                 SpecChange(id=id, kind=ChangeKind.DESTROY, before=spec) for id, spec in specs_to_destroy.items()
             ),
             losses=find_losses(connection, specs_to_destroy.values(), groups),
-            question=f"Destroy {', '.join(specs_to_destroy or ids)}?",
+            question=f"Destroy {', '.join(names)}?",
         )
+        if not targets:
+            return plan
 
         # Marathon refuses to destroy an app that a deployment has locked, unless the request is forced. Force it even
         # without `--force` if the deployment is only trying to start the app for the first time. Forcing cancels the
@@ -69,10 +86,13 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         )
 
         # Ask Marathon for a dry run of the removal, and add its result (the "verdict") to the plan.
-        return add_verdict(plan, connection, Change(removals=ids, force=force), command="app destroy")
+        return add_verdict(plan, connection, Change(removals=target_ids, force=force), command="app destroy")
 
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Destroy the targets one after another, and follow each deployment."""
+        # The jobs go first, so that no run starts without the apps that it needs.
+        destroy_group_jobs(connection, plan.jobs, emit)
+
         marathon, tracker = connection.marathon, DeploymentTracker(connection, emit, self.options)
         ids_to_destroy = [change.id for change in plan.changes]
         for target in plan.targets:
@@ -85,10 +105,22 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             tracker.follow(ids, deployment, f"destroy {target.id}", Reached.DESTROYED)
         return tracker.conclude()
 
-    def _fetch_contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
-        """Return the definition of the app or pod `id`, or the definitions of all apps and pods in the group `id`."""
+    def _fetch_target(self, connection: ClusterConnection, id: str, jobs: GroupJobs) -> DestroyTarget | None:
+        """Return the app, pod or group `id` with its definitions, or None for a group that has only jobs to destroy.
+
+        Marathon does not know a group that has only jobs, for example because an earlier command has left them.
+        """
         if not self.are_groups:
-            return (find_app_or_pod(connection, id).spec,)
-        return tuple(
-            member.body for member in specs.list_group_members(connection.marathon.group(id)) if not member.is_group
-        )
+            return DestroyTarget(id=id, contents=(find_app_or_pod(connection, id).spec,))
+
+        try:
+            members = specs.list_group_members(connection.marathon.group(id))
+        except NotFound as error:
+            job_ids = [job.id for job in jobs.found if is_below(id, job_path(job.id))]
+            if not job_ids:
+                raise
+            if jobs.destroys:
+                return None
+            what = f"{id} has no apps or pods, only jobs: {', '.join(job_ids)}"
+            raise NotFound(what, where=error.where, fix="add --with-jobs to destroy them") from None
+        return DestroyTarget(id=id, contents=tuple(member.body for member in members if not member.is_group))

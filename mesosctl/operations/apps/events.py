@@ -15,7 +15,7 @@ from mesosctl.inspection.apps.causes.cause import Cause
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.inspection.apps.waits import Wait
-from mesosctl.operations.apps.jobs import JobApplied
+from mesosctl.operations.apps.jobs import JobApplied, JobRemoval
 from mesosctl.operations.apps.secret_undo import SecretRollback
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.support.frozen import frozen
@@ -175,6 +175,7 @@ AppEvent = (
     | AppReport
     | Advice
     | JobApplied
+    | JobRemoval
 )
 EmitAppEvent = Callable[[AppEvent], None]
 AppsOutcome = tuple[AppReport, ...]

@@ -5,29 +5,31 @@ The job is either already stored in Marathon, or is a temporary job that is crea
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
 
-from mesosctl.clients.errors import NotFound
+from msgspec.structs import replace
+
+from mesosctl.clients import specs
+from mesosctl.clients.errors import Forbidden, InvalidDefinition, NotFound
 from mesosctl.clients.jobs import JobClient
-from mesosctl.definitions.jobs import define_one_off_job
-from mesosctl.errors import MesosctlError
+from mesosctl.definitions.files import Json
+from mesosctl.definitions.one_off_jobs import OneOffTask, define_job_for_app, define_one_off_job, list_omitted_volumes
+from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.job_output import RunOutput, Write
+from mesosctl.inspection.apps.job_output import OUTAGE_SECONDS, RunOutput, Write
+from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
-from mesosctl.shared.marathon_model.answers.jobs import RunStatus
+from mesosctl.shared.marathon_model import App, parse_app
+from mesosctl.shared.marathon_model.answers.jobs import RunState, RunStatus
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code
+from mesosctl.shared.marathon_model.app import AppVersionInfo
+from mesosctl.shared.marathon_model.job import ONE_OFF
 from mesosctl.support.frozen import frozen
 
-
-@frozen(kw_only=True)
-class OneOffTask:
-    """A command or an image to run once, without a stored job."""
-
-    cmd: str | None
-    image: str | None
-    cpus: float
-    mem: float
+_TIMEOUT_MARGIN_SECONDS = 10
+"""How long after `--timeout` Marathon itself stops a temporary job, in case mesosctl was killed."""
 
 
 @frozen(kw_only=True)
@@ -35,8 +37,12 @@ class JobRunPlan(MarathonPlan):
     id: str
     title: str
     """What to call the job in messages: the id of a stored job, or the command or image of a temporary job."""
-    temporary: dict[str, Any] | None = None
+    temporary: Json | None = None
     """The definition of the temporary job, or None for a stored job."""
+    app: str | None = None
+    """The id of the app whose settings the temporary job has."""
+    omitted_volumes: tuple[str, ...] = ()
+    """The paths at which that app has a volume, and the job has none."""
 
 
 @frozen()
@@ -54,7 +60,7 @@ class RunRemark:
 
 @frozen()
 class RunStopped:
-    """The event that Ctrl-C has stopped the run. The operation then raises KeyboardInterrupt instead of returning."""
+    """The event that Ctrl-C or the timeout has stopped the run. The operation then raises instead of returning."""
 
     run: RunStatus
 
@@ -67,7 +73,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     """Runs a job once, and returns the run's status.
 
     `plan` only reads, and `apply` starts the run. A failed run raises no error: its status shows the failure. Ctrl-C
-    stops the run.
+    and the timeout stop the run.
     """
 
     job: str | OneOffTask
@@ -75,6 +81,8 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     write: Write
     """The function that receives the run's output. The output is not emitted as events, because it can be too large."""
     wait: bool = True
+    timeout: float | None = None
+    """The seconds after which the run is stopped."""
 
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
         jobs = JobClient(connection.marathon)
@@ -84,16 +92,22 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             connection.refuse_images_without_docker([{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job)
 
-        # Some users may deploy only to certain groups of apps. For such a user, `deploy_group()` returns a permitted
-        # group in which to create the job.
-        task = self.job
-        job = define_one_off_job(
-            cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group()
-        )
+        task, own_groups = self.job, jobs.deploy_groups()
+        app = _fetch_app(connection, task.app) if task.app else None
+        if app and own_groups is not None:
+            _require_right_to_deploy(connection, app)
+        job = define_job_for_app(task, app, own_groups) if app else define_one_off_job(task, own_groups)
+
         connection.refuse_images_without_docker([{"id": job["id"], "container": job["run"]}])
         # A dry run, which raises an error if Marathon would refuse the job.
         jobs.preview_put(job, exists=False)
-        return JobRunPlan(id=job["id"], title=task.cmd or task.image or "", temporary=job)
+        return JobRunPlan(
+            id=job["id"],
+            title=task.cmd or task.image or "",
+            temporary=self._add_time_limit(jobs, job),
+            app=app.id if app else None,
+            omitted_volumes=tuple(list_omitted_volumes(app)) if app else (),
+        )
 
     def apply(self, plan: JobRunPlan, connection: ClusterConnection, emit: Callable[[RunEvent], None]) -> RunStatus:
         jobs = JobClient(connection.marathon)
@@ -107,15 +121,79 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             with suppress(MesosctlError):
                 jobs.destroy(plan.id, stop_runs=True)
 
+    def _add_time_limit(self, jobs: JobClient, job: Json) -> Json:
+        """Return a temporary job with a time limit that follows from `timeout`, if Marathon supports one."""
+        if self.timeout is None:
+            return job
+        limited = job | {"run": job["run"] | {"timeoutSeconds": math.ceil(self.timeout) + _TIMEOUT_MARGIN_SECONDS}}
+        try:
+            jobs.preview_put(limited, exists=False)
+        except InvalidDefinition:  # The Marathon of mesosctl 0.7.0 and earlier does not know the field.
+            return job
+        return limited
+
     def _start_and_follow(self, jobs: JobClient, id: str, emit: Callable[[RunEvent], None]) -> RunStatus:
         output = RunOutput(jobs, id, self.write, lambda text: emit(RunRemark(id, text)))
         run = jobs.start(id)
         try:
             emit(RunStarted(run))
-            return output.follow(run.id) if self.wait else run
+            if not self.wait:
+                return run
+            run = output.follow(run.id, self.timeout or math.inf)
+            if run.completed_at:
+                return run
+            stopped = _stop_run(jobs, run, output, patience=OUTAGE_SECONDS)
         except KeyboardInterrupt:
-            # The run may have just ended by itself.
-            with suppress(NotFound):
-                jobs.stop(id, run.id)
-            emit(RunStopped(output.follow(run.id)))
+            emit(RunStopped(_stop_run(jobs, run, output, patience=math.inf)))
             raise
+
+        # The run may have succeeded at the last moment.
+        if stopped.status == RunState.SUCCESS:
+            return stopped
+        emit(RunStopped(stopped))
+        # `run.message` says why the run was still waiting.
+        what = f"run {run.id} of {id} has not finished within {self.timeout:g} s"
+        what += ", and was stopped" if stopped.completed_at else ", and is still being stopped"
+        raise MesosctlError(
+            f"{what}: {run.message}" if run.message else what, fix="if it needs longer, raise --timeout"
+        )
+
+
+def _stop_run(jobs: JobClient, run: RunStatus, output: RunOutput, *, patience: float) -> RunStatus:
+    """Stop a run, copy its last output for at most `patience` seconds, and return its status."""
+    with suppress(NotFound):  # The run may have just ended by itself.
+        jobs.stop(run.job_id, run.id)
+    return output.follow(run.id, patience)
+
+
+def _fetch_app(connection: ClusterConnection, name: str) -> App:
+    """Return an app's definition. Raises NotFound, and UsageError for a pod."""
+    spec = find_app_or_pod(connection, name).spec
+    if specs.is_pod(spec):
+        raise UsageError(
+            f"{spec['id']} is a pod, and --app needs an app",
+            fix=f"run the command in one of its containers: mesosctl app exec {spec['id']} -- COMMAND",
+        )
+
+    app = parse_app(specs.definition_of(spec))
+    # The parser skips the fields that only Marathon may set.
+    if spec.get("versionInfo", {}).get("neverRoot"):
+        return replace(app, versionInfo=AppVersionInfo(app.version, app.version, neverRoot=True))
+    return app
+
+
+def _require_right_to_deploy(connection: ClusterConnection, app: App) -> None:
+    """Raise Forbidden unless the user may deploy a changed version of the app.
+
+    Marathon checks the job's own rights too. But the job lacks some of what may make an app an admin's business.
+    """
+    # Marathon checks privileges only if a definition changes, so the dry run adds a label.
+    changed = {"id": app.id, "labels": {**app.labels, ONE_OFF: "true"}}
+    verdict = connection.marathon.verdict(Change(apps=(changed,), partial=True))
+    refusals = [refusal for refusal in verdict.refusals if refusal.code == Code.FORBIDDEN] if verdict else []
+    if refusals:
+        reasons = "; ".join(f"{refusal.field}: {refusal.message}" for refusal in refusals)
+        raise Forbidden(
+            f"--app needs the right to deploy {app.id}, which this user lacks: {reasons}",
+            fix="ask an admin to run the command",
+        )

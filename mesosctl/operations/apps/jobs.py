@@ -163,10 +163,10 @@ def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | No
     The stored job has Marathon's default values filled in. To make the new definition comparable, `preview_put` has
     Marathon fill in the same defaults, without storing anything.
     """
-    after = _extract_definition(jobs.preview_put(definition.body, exists=stored is not None))
+    after = extract_definition(jobs.preview_put(definition.body, exists=stored is not None))
     if stored is None:
         return JobChange(definition=definition, kind="create")
-    before = _extract_definition(stored)
+    before = extract_definition(stored)
     if before == after:
         return JobChange(definition=definition, kind="none")
     return JobChange(definition=definition, kind="update", diff=make_masked_diff(definition.id, before, after))
@@ -187,9 +187,10 @@ def _downgrade_mistakes_of_unchanged_jobs(verdict: Verdict, changes: Sequence[Jo
     )
 
 
-def _extract_definition(job: JobStatus) -> Json:
-    """Return a job's definition as JSON, without the times of its next runs."""
-    definition: Json = msgspec.json.decode(msgspec.json.encode(job))
+def extract_definition(job: JobStatus) -> Json:
+    """Return a job's definition as JSON, without its runs and the times of its next runs."""
+    without_runs = msgspec.structs.replace(job, active_runs=(), history=None, history_summary=None)
+    definition: Json = msgspec.json.decode(msgspec.json.encode(without_runs))
     for schedule in definition.setdefault("schedules", []):
         del schedule["nextRunAt"]
     return definition

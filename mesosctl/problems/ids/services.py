@@ -118,7 +118,7 @@ IDS = (
         meaning="A job is missing its scheduled runs. Its `concurrencyPolicy: FORBID` allows one run at a time, and "
         "the current run is on an agent that cannot be reached.",
         advice="Bring the agent back, or remove it with `mesosctl remove HOST --force`. If you are sure that the run "
-        "is no longer working, stop it with the command in the message.",
+        "is no longer working, stop it with `mesosctl job stop`. With `run.timeoutSeconds`, such a run ends by itself.",
     ),
     declare(
         IdKind.CAUSE,

@@ -397,5 +397,16 @@ class App(msgspec.Struct, frozen=True):
         return self.residency is not None or any(volume.persistent for volume in self.volumes)
 
     @property
+    def can_be_kept_from_root(self) -> bool:
+        """Whether the agents could give the app's container a user other than root.
+
+        An agent can do that only for a Docker app that neither uses the host's network nor fetches files. On the host's
+        network, services of the host would see the container's user id, and could mistake it for a local account.
+        Fetched files belong to an account of the host, and not to the container's user.
+        """
+        in_docker = self.container is not None and self.container.type == "DOCKER"
+        return in_docker and self.network != "host" and not self.fetch
+
+    @property
     def is_never_root(self) -> bool:
         return self.versionInfo is not None and self.versionInfo.neverRoot

@@ -11,8 +11,17 @@ from typing import Any, Literal
 
 import msgspec
 
-from mesosctl.shared.marathon_model.app import App, DockerParameter, EnvSecret, Fetch, Network, SecretSource
+from mesosctl.shared.marathon_model.app import (
+    App,
+    AppVersionInfo,
+    DockerParameter,
+    EnvSecret,
+    Fetch,
+    Network,
+    SecretSource,
+)
 from mesosctl.shared.marathon_model.app_parser import parse_app
+from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 
 ONE_OFF = "MESOSCTL_ONE_OFF"
 """The name of a label. If a job sets it to `true`, Marathon removes the job some time after its last run."""
@@ -112,6 +121,11 @@ class JobSpec(msgspec.Struct, frozen=True):
         return next((schedule for schedule in self.schedules if schedule.enabled), None)
 
     @property
+    def is_one_off(self) -> bool:
+        """Whether the job was created for a single run, after which Marathon removes it."""
+        return self.labels.get(ONE_OFF) == "true" and not self.schedules
+
+    @property
     def forbids_overlap(self) -> bool:
         """Whether the job's schedule starts no run while another run is active."""
         return self.schedule is not None and self.schedule.concurrencyPolicy == "FORBID"
@@ -130,7 +144,10 @@ def job_json(value: JobSpec | JobSchedule) -> dict[str, Any]:
 
 def make_job_app(job: JobSpec) -> App:
     """Return the app that is equivalent to a job's task. The job must already have been validated by `admit_job`."""
-    return parse_app(make_app_form(job))
+    app = parse_app(make_app_form(job))
+    if NEVER_ROOT in job.labels and app.can_be_kept_from_root:
+        return msgspec.structs.replace(app, versionInfo=AppVersionInfo(app.version, app.version, neverRoot=True))
+    return app
 
 
 def make_app_form(job: JobSpec) -> dict[str, Any]:

@@ -6,6 +6,8 @@ NEVER_ROOT = "MESOSCTL_NEVER_ROOT"
 Marathon sets that mark by itself on Docker apps to which a user with the role `deploy` gives a volume or a `user`.
 Without this label, such an app would run as root after an admin has restored it from a backup. The mark survives the
 change that removes the label again.
+
+A job has the mark for as long as it has the label. `job run --app` uses that to pass on its app's mark.
 """
 
 DISPOSABLE_VOLUMES = "MESOSCTL_DISPOSABLE_VOLUMES"

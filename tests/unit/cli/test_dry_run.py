@@ -29,7 +29,7 @@ READS = {
     *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
     *("status", "validate", "verify", "lab list", "secret list", "user list", "volume list"),
     *("alert test", "dev status", "nodes", "tasks"),
-    *("job history", "job list", "job logs"),
+    *("job history", "job list", "job logs", "job show"),
 }
 LOGINS = {"lab ssh", "ssh"}
 

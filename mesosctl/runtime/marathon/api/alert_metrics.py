@@ -19,7 +19,7 @@ from mesosctl.runtime.marathon.core.symptoms import describe_unserved, find_unse
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
 from mesosctl.shared.marathon_model.answers.release import CRASHES_UNTIL_FAILURE
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
-from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec
+from mesosctl.shared.marathon_model.job import JobSpec
 
 MIN_REPORTED_SECONDS = 60
 """A job's failed or missed run is reported at least this long.
@@ -108,7 +108,7 @@ def find_certificate_order_conditions(failures: Iterable[str]) -> Iterator[Alert
 
 def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition]:
     """Yield the alert conditions of a job: a failing run, or a scheduled run that was missed."""
-    if job.labels.get(ONE_OFF) == "true" and not job.schedules:
+    if job.is_one_off:
         return  # The user who started a one-off job is watching it, and needs no alert.
 
     if run := _find_failing_run(state, now):

@@ -112,7 +112,10 @@ def list_log_sources(state: JobState) -> dict[TaskPlace, bool]:
 
 def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
     """Add metrics for each job: its numbers of runs, the outcome of its last run, and the time of its last success."""
-    for id in sorted(runner.jobs):
+    for id, job in sorted(runner.jobs.items()):
+        # Each one-off job has a new id, and would leave its own series in Prometheus.
+        if job.is_one_off:
+            continue
         state = runner.state(id)
         last_failed = bool(state.finished) and not state.finished[0].succeeded  # The newest comes first.
         for name, value, kind, help_text in (

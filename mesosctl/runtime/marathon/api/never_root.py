@@ -12,7 +12,6 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from mesosctl.runtime.marathon.api.rights import find_forbidden_privileges
-from mesosctl.runtime.marathon.api.unprivileged import can_be_kept_from_root
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model import App, Group, RunSpec, same_config
@@ -31,7 +30,7 @@ def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, use
     for before, after in find_touched_specs(old, new).values():
         if isinstance(after, App) and not (before and same_config(before, after)):
             # Only a Docker app without the host's network and without fetched files can get the mark.
-            is_never_root = can_be_kept_from_root(after) and _needs_mark(before, after, login, users)
+            is_never_root = after.can_be_kept_from_root and _needs_mark(before, after, login, users)
             if is_never_root != after.is_never_root:
                 marked.append(_with_mark(after, is_never_root=is_never_root))
     return put_all(new, marked) if marked else new

@@ -110,16 +110,6 @@ def find_privileged_fields(
     return list(_PrivilegeReview(spec, task_user, accounts or (task_user, NOBODY)).find_violations(spec, ""))
 
 
-def can_be_kept_from_root(spec: app.App) -> bool:
-    """Return whether the agents could give the app's container a user other than root.
-
-    An agent can do that only for a Docker app that neither uses the host's network nor fetches files. On the host's
-    network, services of the host would see the container's user id, and could mistake it for a local account. Fetched
-    files belong to an account of the host, and not to the container's user.
-    """
-    return spec.container is not None and spec.container.type == "DOCKER" and spec.network != "host" and not spec.fetch
-
-
 class _MemoryLimit(NamedTuple):
     """How much memory a task requests, and the most that it could use (`ceiling`), both in MB.
 
@@ -177,7 +167,7 @@ class _PrivilegeReview:
         docker = container.docker if container and container.type == "DOCKER" else None
         self._in_docker = docker is not None
         parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
-        self._is_marked_never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
+        self._is_marked_never_root = isinstance(spec, app.App) and spec.is_never_root and spec.can_be_kept_from_root
         """Whether Marathon has marked the app as never running as root. The agent then picks the container's user."""
         self._can_be_root_inside = (
             self._in_docker and not self._is_marked_never_root and is_root_inside(bool(spec.user), parameters)
@@ -268,7 +258,7 @@ class _PrivilegeReview:
                 yield "mountPath", "must be a name in the sandbox, without a slash"
 
     def _can_be_kept_from_root(self) -> bool:
-        return isinstance(self._spec, app.App) and can_be_kept_from_root(self._spec)
+        return isinstance(self._spec, app.App) and self._spec.can_be_kept_from_root
 
     def _is_own_volume(self, host_path: str) -> bool:
         """Whether a mount's source is a persistent volume of the same app, or a directory inside such a volume."""

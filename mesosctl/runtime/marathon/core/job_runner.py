@@ -52,7 +52,7 @@ from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.shared.marathon_model import App, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.shared.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
-from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, make_job_app
+from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more, find_excess, job_pattern_excess
 
 MAX_ACTIVE_RUNS = 100
@@ -437,8 +437,8 @@ class JobRunner:
                 for run in entry.state.active:
                     self._check_run(entry, run)
                 self._start_due_run(entry)
-            is_one_off = entry.job.labels.get(ONE_OFF) == "true" and not entry.job.schedules
-            if is_one_off and not entry.state.active and self._clock.monotonic() - entry.idle_since > ONE_OFF_SECONDS:
+            is_long_idle = not entry.state.active and self._clock.monotonic() - entry.idle_since > ONE_OFF_SECONDS
+            if entry.job.is_one_off and is_long_idle:
                 self.remove(id)
 
     def _update_next_run_time(self, entry: _JobEntry) -> None:
