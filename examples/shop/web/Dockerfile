@@ -3,7 +3,7 @@ FROM $BASE
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends python3 python3-psycopg2 \
  && apt-get clean && rm -rf /var/lib/apt/lists/*
-COPY server.py /srv/
+COPY server.py migrate.py /srv/
 USER nobody
 EXPOSE 8000
 STOPSIGNAL SIGTERM
