@@ -7,7 +7,7 @@ Responses are decoded into structs. Only the definition of an app, a pod or a gr
 fields of newer Marathon releases are not lost. An `AppOrPod` is such a definition together with its current state.
 
 A method that changes something usually returns the `Deployment` that Marathon has started. With `force`, the change
-overrides a deployment that is in progress.
+overrides a deployment that is in progress. With `check`, old instances stay until their replacements have passed it.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotF
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers import ports, verdict
 from mesosctl.shared.marathon_model.answers.ports import TaskListener
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
@@ -249,15 +250,25 @@ class MarathonClient:
         return self._request_change("POST", "/v2/apps", definition, {"force": force})
 
     def update(
-        self, id: str, definition: Spec, *, force: bool = False, replaces_definition: bool = False
+        self,
+        id: str,
+        definition: Spec,
+        *,
+        force: bool = False,
+        replaces_definition: bool = False,
+        check: StartupCheck | None = None,
     ) -> Deployment:
         """Change an app. Omitted fields keep their values, or get their defaults with `replaces_definition`."""
         query = {"force": force, "partialUpdate": not replaces_definition}
-        return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query)
+        return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query, check)
 
-    def replace_apps(self, definitions: Sequence[Spec], *, force: bool = False) -> Deployment:
+    def replace_apps(
+        self, definitions: Sequence[Spec], *, force: bool = False, check: StartupCheck | None = None
+    ) -> Deployment:
         """Create or replace apps in one deployment. If Marathon refuses any of the apps, it changes none of them."""
-        return self._request_change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
+        return self._request_change(
+            "PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False}, check
+        )
 
     def cancel(self, deployment: str) -> Deployment:
         """Cancel a deployment, and return the new deployment that undoes it. Raises NotFound.
@@ -270,8 +281,8 @@ class MarathonClient:
         """End a deployment, and leave its definitions and instances as they are. Raises NotFound."""
         self._send_request("DELETE", f"/v2/deployments/{quote(deployment)}", query={"force": "true"})
 
-    def restart(self, id: str, *, force: bool = False) -> Deployment:
-        return self._request_change("POST", f"/v2/apps{_quote_id(id)}/restart", None, {"force": force})
+    def restart(self, id: str, *, force: bool = False, check: StartupCheck | None = None) -> Deployment:
+        return self._request_change("POST", f"/v2/apps{_quote_id(id)}/restart", None, {"force": force}, check)
 
     def destroy(self, id: str, *, force: bool = False) -> Deployment:
         return self._request_change("DELETE", f"/v2/apps{_quote_id(id)}", None, {"force": force})
@@ -306,8 +317,10 @@ class MarathonClient:
         """Kill an instance of a pod. The instance keeps its reservations, and is started again."""
         self._send_request("DELETE", f"/v2/pods{_quote_id(id)}::instances/{quote(instance)}")
 
-    def update_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
-        return self._request_change("PUT", f"/v2/pods{_quote_id(definition['id'])}", definition, {"force": force})
+    def update_pod(self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None) -> Deployment:
+        return self._request_change(
+            "PUT", f"/v2/pods{_quote_id(definition['id'])}", definition, {"force": force}, check
+        )
 
     def remove_pod_instances(self, id: str, instances: Sequence[str]) -> None:
         """Kill and forget instances of a pod, with their reservations. New ones replace them."""
@@ -337,13 +350,15 @@ class MarathonClient:
         for server in self._servers:
             server.close()
 
-    def _request_change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
+    def _request_change(
+        self, method: str, path: str, body: object, flags: Mapping[str, bool], check: StartupCheck | None = None
+    ) -> Deployment:
         """Send a request that starts a deployment, and return that deployment.
 
         Depending on the route, Marathon reports the deployment's id in a field, in a header, or in the app's list of
         deployments.
         """
-        answer = self._send_request(method, path, body, _format_flags(flags))
+        answer = self._send_request(method, path, body, _format_flags(flags) | (check.to_query() if check else {}))
         change = decode_answer(self._parse_json(answer) if answer.body else {}, _ChangeAnswer, self.url)
         listed_id = change.deployments[0].id if change.deployments else ""
         deployment_id = change.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id

@@ -17,6 +17,7 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance, build_states
 from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.shared.marathon_model.own_labels import SUSPENDED
 
@@ -197,14 +198,20 @@ def fetch_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
 
 
 def update(
-    marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, replaces_definition: bool = False
+    marathon: MarathonClient,
+    spec: Spec,
+    fields: Spec,
+    *,
+    force: bool,
+    replaces_definition: bool = False,
+    check: StartupCheck | None = None,
 ) -> Deployment:
     """Set fields of the app or pod `spec`. With `replaces_definition`, all other fields are reset to their defaults."""
     if is_pod(spec):
         # A pod has no partial update, so the fields that stay must be sent too.
         kept_fields = {} if replaces_definition else definition_of(spec)
-        return marathon.update_pod({**kept_fields, **fields, "id": spec["id"]}, force=force)
-    return marathon.update(spec["id"], fields, force=force, replaces_definition=replaces_definition)
+        return marathon.update_pod({**kept_fields, **fields, "id": spec["id"]}, force=force, check=check)
+    return marathon.update(spec["id"], fields, force=force, replaces_definition=replaces_definition, check=check)
 
 
 def make_scaling_fields(spec: Spec, count: int) -> Spec:
@@ -223,10 +230,10 @@ def stamp_pod_for_restart(spec: Spec) -> Spec:
     return {**definition_of(spec), "labels": {**labels_of(spec), RESTARTED: now}}
 
 
-def restart(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
+def restart(marathon: MarathonClient, spec: Spec, *, force: bool, check: StartupCheck | None = None) -> Deployment:
     if is_pod(spec):
-        return marathon.update_pod(stamp_pod_for_restart(spec), force=force)
-    return marathon.restart(spec["id"], force=force)
+        return marathon.update_pod(stamp_pod_for_restart(spec), force=force, check=check)
+    return marathon.restart(spec["id"], force=force, check=check)
 
 
 def destroy(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:

@@ -265,6 +265,11 @@ class AppState:
         return self.diagnosis.deploying.reason if self.diagnosis and self.diagnosis.deploying else ""
 
     @property
+    def starting(self) -> tuple[str, ...]:
+        """The ids of the running instances that have yet to pass the startup check. It needs the diagnosis."""
+        return self.diagnosis.deploying.starting if self.diagnosis and self.diagnosis.deploying else ()
+
+    @property
     def urls(self) -> tuple[AppUrl, ...]:
         return self.diagnosis.urls if self.diagnosis else ()
 

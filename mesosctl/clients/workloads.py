@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.specs import is_pod, with_instances
 from mesosctl.clients.state import AppState, build_states
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 
 
 def read_states(marathon: MarathonClient) -> dict[str, AppState]:
@@ -18,15 +19,15 @@ def read_states(marathon: MarathonClient) -> dict[str, AppState]:
     return build_states([*marathon.apps(embed=("tasks", "readiness")), *marathon.pods()], deployments=deployments)
 
 
-def scale(marathon: MarathonClient, app: AppState, instances: int) -> None:
+def scale(marathon: MarathonClient, app: AppState, instances: int, *, check: StartupCheck | None = None) -> None:
     """Set the number of instances of an app or a pod.
 
     If a deployment of it is in progress, this overrides the deployment if it only scales, and otherwise raises Locked.
     """
     if is_pod(app.spec):
-        marathon.update_pod(with_instances(app.spec, instances), force=app.is_scaling)
+        marathon.update_pod(with_instances(app.spec, instances), force=app.is_scaling, check=check)
     else:
-        marathon.update(app.id, {"instances": instances}, force=app.is_scaling)
+        marathon.update(app.id, {"instances": instances}, force=app.is_scaling, check=check)
 
 
 def retire(marathon: MarathonClient, app: AppState, ids: Sequence[str]) -> None:

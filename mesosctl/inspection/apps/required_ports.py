@@ -18,7 +18,7 @@ from collections.abc import Collection, Sequence
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
-from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
+from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState, find_successor_port
 from mesosctl.support.polling import wait_until
 from mesosctl.transport import TransportError
 
@@ -70,7 +70,7 @@ class RequiredPorts:
             return [_UNKNOWN_PORT]
 
         before = self._before.get(app.id, ())
-        previously_open = [_find_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
+        previously_open = [find_successor_port(port, before, ports) for port in before if port.state == PortState.OPEN]
         demanded = [port for port in ports if (app.id, port.container_port) in self._required_by_user]
         required = (port for port in ports if port.has_vip or port in previously_open or port in demanded)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
@@ -99,16 +99,3 @@ class RequiredPorts:
 
 def _is_pending(ports: Sequence[AppPort]) -> bool:
     return any(port.state == PortState.PENDING for port in ports)
-
-
-def _find_successor(old: AppPort, before: Sequence[AppPort], after: Sequence[AppPort]) -> AppPort | None:
-    """Return the port in `after` that corresponds to the port `old`, or None if the release has removed it.
-
-    Ports are matched by name, then by container port, and then by position.
-    """
-    same_name = [port for port in after if old.name and port.name == old.name]
-    same_number = [port for port in after if old.container_port and port.container_port == old.container_port]
-    # Do not match by position if a port has been removed, because the other ports' positions may have shifted.
-    same_position = [after[old.index]] if len(after) >= len(before) else []
-    matches = same_name or same_number or same_position
-    return matches[0] if matches else None

@@ -23,6 +23,7 @@ from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.causes.cause import Cause
 from mesosctl.inspection.apps.download_watch import DownloadWatch
+from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.support.refused_logins import raise_if_refused
@@ -62,6 +63,12 @@ class Snapshot:
     @property
     def tasks(self) -> set[str]:
         return {task for app in self.apps.values() for instance in app.instances for task in instance.tasks}
+
+    @property
+    def new_tasks(self) -> set[str]:
+        """The ids of the tasks that have the current configuration of their app."""
+        instances = (instance for app in self.apps.values() for instance in app.instances)
+        return {task for instance in instances if not instance.outdated for task in instance.tasks}
 
     def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
@@ -183,9 +190,12 @@ def watch_deployments(
             poller.check_not_replaced(snapshot)
         is_ready = has_ended and poller.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.killed_tasks)
 
+        # The time for which Marathon keeps the old instances counts too, so that nobody waits for it twice.
+        is_up = is_ready or (not snapshot.outage and all(map(_has_all_new_instances, snapshot.apps.values())))
+
         # Measure for how long the same set of tasks has been ready, so that a replaced task starts the time over. Also
         # measure for how long the apps have been unready since the deployments ended.
-        ready_seconds = ready_stopwatch.measure(snapshot.tasks if is_ready else None)
+        ready_seconds = ready_stopwatch.measure(snapshot.new_tasks if is_up else None)
         unready_seconds = unready_stopwatch.measure(True if has_ended and not is_ready else None)
         is_late = clock() >= deadline
 
@@ -210,6 +220,13 @@ def _meets_rest_of_goal(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) 
     if any(goal.list_awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
     return not goal.stable_seconds or (is_steady and not any(app.crash_loop for app in apps))
+
+
+def _has_all_new_instances(app: AppState) -> bool:
+    """Return whether Marathon reports that all new instances are up, even if the old ones have yet to stop."""
+    if app.waits_for in (WaitsFor.STABLE, WaitsFor.SHUTDOWN):
+        return app.running >= app.desired_instances
+    return app.diagnosis is not None and app.ready and app.waits_for in ("", WaitsFor.OTHER_APPS)
 
 
 class _Stopwatch:
@@ -306,6 +323,8 @@ def _describe_shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal
             lines.append(f"{id} has {app.summary}")
             if obstacle := snapshot.describe_obstacle(app):
                 lines.append(f"  {obstacle}" if app.status == "unhealthy" else f"  an instance is waiting: {obstacle}")
+            if app.waits_for in (WaitsFor.PORT, WaitsFor.STABLE):
+                lines.append(f"  {app.progress}")
             if crashes := snapshot.describe_crashes(app):
                 lines.append(f"  {crashes}")
         else:

@@ -72,7 +72,7 @@ def _describe_problem(snapshot: Snapshot, app: AppState, goal: WaitGoal) -> str:
         return "" if app.ready else app.progress
     if app.ready and (unserved := app.required_urls(UrlState.NOT_SERVED)):
         return f"{unserved[0].url or 'a port'} is not served: {unserved[0].message}"
-    if app.waits_for in (WaitsFor.HEALTH_CHECK, WaitsFor.READINESS_CHECK):
+    if app.waits_for in (WaitsFor.HEALTH_CHECK, WaitsFor.READINESS_CHECK, WaitsFor.PORT):
         return app.progress
     if closed := [port.symptom for port in goal.awaited_ports(app) if port.symptom]:
         return f"waiting for a port to open: {closed[0].reason}"
@@ -85,7 +85,7 @@ def _describe_problem(snapshot: Snapshot, app: AppState, goal: WaitGoal) -> str:
 
 def _describe_routine_step(app: AppState, goal: WaitGoal) -> str:
     """Return the ordinary step of a deployment that the app is in, or ""."""
-    if app.waits_for in (WaitsFor.LAUNCH, WaitsFor.SHUTDOWN):
+    if app.waits_for in (WaitsFor.LAUNCH, WaitsFor.STABLE, WaitsFor.SHUTDOWN):
         return app.progress
     if app.crash_loop:
         return "waiting to see whether it crashes again"

@@ -23,14 +23,16 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent, Master, is_agent_of_host
 from mesosctl.clients.state import AppState, find_waiting
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.apps.waiting import POLL_SECONDS, DeploymentError
+from mesosctl.inspection.apps.waiting import POLL_SECONDS, DeploymentError, fetch_app_states
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.shared.marathon_model.answers.balancers import CONFIRM_SECONDS
-from mesosctl.shared.marathon_model.answers.status import WarningCode
+from mesosctl.shared.marathon_model.answers.diagnosis import SymptomKind
+from mesosctl.shared.marathon_model.answers.release import StartupCheck, find_release_failure
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
@@ -212,18 +214,20 @@ class Drain:
 
         for id, instances in scaled_up_counts.items():
             if current[id].desired_instances != instances:
-                workloads.scale(marathon, current[id], instances)
+                workloads.scale(marathon, current[id], instances, check=StartupCheck(is_move=True))
 
         for move in moving:
             self._replace_tasks(marathon, plan.agent, move)
             on_progress(f"{move.app}: moved {plural(len(move.replaced), 'instance')}")
+            for warning in _list_warnings(marathon, move.app, WarningCode.PORT_UNANSWERED):
+                on_progress(f"warning: {move.app}: {warning.message}; {warning.fix}")
         self._scale_back(marathon)
 
     def _replace_tasks(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
         """Wait for an app's replacements, then kill its old tasks."""
-        current = self._poll_workloads(partial(_is_replaced, agent, move))
+        current = self._poll_workloads(partial(self._has_working_replacements, marathon, agent, move))
         if current is None:
-            reason = find_waiting(marathon.queue(), move.app) or "it is not healthy yet"
+            reason = find_waiting(marathon.queue(), move.app) or _describe_progress(marathon, move.app)
             raise DeploymentError(
                 f"{move.app} has no replacement after {self._timeout:g} s: {reason}",
                 fix=f"make room on other agents or repair the app, then {self._retry_advice}",
@@ -234,6 +238,26 @@ class Drain:
         remaining = current[move.app].on(agent) if is_still_scaled_up else []
         if old_tasks := [instance.task for instance in remaining if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old_tasks)
+
+    def _has_working_replacements(self, marathon: MarathonClient, agent: Agent, move: Move, current: Workloads) -> bool:
+        """Return whether an app's old tasks may be killed. Raise DeploymentError if a new port stays closed."""
+        if not _is_replaced(agent, move, current):
+            return False
+        if move.app not in current or not current[move.app].deployments:
+            return True
+
+        # The startup check may still be running. Only the app's diagnosis tells, which `current` does not include.
+        diagnosed = fetch_app_states(marathon, [move.app])
+        diagnosis = diagnosed[move.app].diagnosis if diagnosed else None
+        symptoms = diagnosis.symptoms or () if diagnosis else ()
+        if failure := find_release_failure(symptom for symptom in symptoms if symptom.kind == SymptomKind.PORT):
+            raise DeploymentError(
+                f"the replacement of {move.app} {failure.message}\n  Its instances on {self._host.name} keep running.",
+                fix=f"see why with `mesosctl app logs {move.app}`. If it only starts slowly, add a health check. If it "
+                f"can listen only after the old instance has stopped, kill that one with `mesosctl app kill`. "
+                f"Then {self._retry_advice}",
+            )
+        return _is_replaced(agent, move, diagnosed)
 
     def _scale_back(self, marathon: MarathonClient) -> None:
         current = self._fetch_workloads()
@@ -255,11 +279,9 @@ class Drain:
     def _check_balancers(self, marathon: MarathonClient, plan: Moves) -> None:
         """Raise DeploymentError if a live host routes only to the tasks that this drain has stopped."""
         for move in plan.moves:
-            overview = marathon.overview(move.app) if move.replaced else None
-            for warning in overview.warnings if overview else ():
-                if warning.code == WarningCode.STALE_BALANCER:
-                    fix = f"{warning.fix}. {self._host.name} is drained; to continue, run this again"
-                    raise DeploymentError(f"{move.app}: {warning.message}", fix=fix)
+            if move.replaced and (stale := _list_warnings(marathon, move.app, WarningCode.STALE_BALANCER)):
+                fix = f"{stale[0].fix}. {self._host.name} is drained; to continue, run this again"
+                raise DeploymentError(f"{move.app}: {stale[0].message}", fix=fix)
 
     def _wait_for_jobs(self, agent: Agent, on_progress: Callable[[str], None]) -> None:
         """Give the jobs that run on the agent time to finish, because jobs cannot move.
@@ -325,6 +347,17 @@ class Drain:
             raise DeploymentError(f"an app of {self._host.name} cannot be scaled: {error.what}", fix=fix) from None
 
 
+def _list_warnings(marathon: MarathonClient, id: str, code: WarningCode) -> list[AppWarning]:
+    overview = marathon.overview(id)
+    return [warning for warning in overview.warnings if warning.code == code] if overview else []
+
+
+def _describe_progress(marathon: MarathonClient, id: str) -> str:
+    """Return why an app's replacements are not ready, although all of them have been launched."""
+    app = fetch_app_states(marathon, [id]).get(id)
+    return app.progress if app and app.progress and not app.has_health_checks else "it is not healthy yet"
+
+
 def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
     """Return the original and the temporary instance count of each app that a drain has scaled up."""
     try:
@@ -344,6 +377,8 @@ def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
     """
     if (workload := current.get(move.app)) is None:
         return True
-    ready_elsewhere = sum(instance.ready for instance in workload.outside(agent))
+    ready_elsewhere = sum(
+        instance.ready and instance.task not in workload.starting for instance in workload.outside(agent)
+    )
     required = min(move.required_elsewhere, workload.desired_instances)
     return ready_elsewhere >= required

@@ -150,8 +150,9 @@ class AppReport:
         # known not to be served.
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
         lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
+        is_unchecked = any(warning.code == WarningCode.PORT_UNANSWERED for warning in self.access.warnings)
         is_unserved = self.access.unserved or self.stale_balancer_warnings
-        return not (self.doubts or is_unserved or is_unconfirmed or lacks_certificate)
+        return not (self.doubts or is_unserved or is_unconfirmed or lacks_certificate or is_unchecked)
 
 
 @frozen(kw_only=True)

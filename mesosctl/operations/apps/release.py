@@ -76,7 +76,9 @@ class AppsRelease:
         self._title = title
         self._rolls_back = rolls_back
 
-        self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
+        self._requests = ReleaseRequests(
+            connection.marathon, plan, force=force, creates_only=creates_only, check=options.startup_check
+        )
         # `plan.verdict` is the result of Marathon's dry run. The final report repeats two kinds of its warnings: fields
         # in the user's files that Marathon ignores ("lost fields"), and risks to data. The verdict also shows which
         # apps ask for a URL that the cluster cannot serve. The user has accepted that, so such a URL does not fail the

@@ -30,6 +30,7 @@ from mesosctl.operations.apps import trashed_data
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import GroupChange, ReleasePlan
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.support.polling import retry
 from mesosctl.transport import TransportError
@@ -49,11 +50,20 @@ class ReleaseRequests:
     `app run`, which must not overwrite an existing app.
     """
 
-    def __init__(self, marathon: MarathonClient, plan: ReleasePlan, *, force: bool, creates_only: bool) -> None:
+    def __init__(
+        self,
+        marathon: MarathonClient,
+        plan: ReleasePlan,
+        *,
+        force: bool,
+        creates_only: bool,
+        check: StartupCheck | None = None,
+    ) -> None:
         self._marathon = marathon
         self._plan = plan
         self._force = force
         self._creates_only = creates_only
+        self._check = check
 
         self._changed_groups: list[GroupChange] = []
         self._prepared: set[str] = set()
@@ -109,8 +119,11 @@ class ReleaseRequests:
         for change in changes:
             if specs.is_pod(change.after):
                 is_new = change.kind is ChangeKind.CREATE and change.id not in self._prepared
-                send = self._marathon.create_pod if is_new else self._marathon.update_pod
-                self.sent.append((send(change.after, force=self._force), [change]))
+                if is_new:
+                    deployment = self._marathon.create_pod(change.after, force=self._force)
+                else:
+                    deployment = self._marathon.update_pod(change.after, force=self._force, check=self._check)
+                self.sent.append((deployment, [change]))
                 yield self.sent[-1]
 
     def roll_back(self) -> None:
@@ -153,7 +166,7 @@ class ReleaseRequests:
         if is_single_new_app:
             # Unlike a PUT, this request fails if someone else has just created the app.
             return self._marathon.create(apps[0].after, force=self._force)
-        return self._marathon.replace_apps([change.after for change in apps], force=self._force)
+        return self._marathon.replace_apps([change.after for change in apps], force=self._force, check=self._check)
 
     def _create_suspended(self, change: SpecChange) -> None:
         """Create an app or pod with zero instances, and wait until that deployment has finished."""

@@ -91,7 +91,9 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         )
         # Note which ports are open now, because they must be open after the restart too.
         tracker.ports.record_open_ports([change.id])
-        deployment = specs.restart(connection.marathon, change.before, force=self.force)
+        deployment = specs.restart(
+            connection.marathon, change.before, force=self.force, check=self.options.startup_check
+        )
         has_instances = specs.instances_of(change.before) > 0
 
         try:

@@ -26,6 +26,7 @@ from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.support.frozen import frozen
 
@@ -108,7 +109,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(
             connection, emit, self.options, apps_with_unserved_urls=list_known_unserved(plan.verdict)
         )
-        deployment = _send_rollback(connection.marathon, plan)
+        deployment = _send_rollback(connection.marathon, plan, self.options.startup_check)
         has_instances = specs.instances_of(change.after) > 0
 
         try:
@@ -138,14 +139,14 @@ def _is_undone_by_cancelling(
     return latest_two_versions == [deployment.version, version] and not deployment.created and keeps_instances
 
 
-def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
+def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan, check: StartupCheck) -> Deployment:
     """Cancel the running deployment if the plan says so, or else send the earlier definition. Return the deployment."""
     if plan.deployment_id_to_cancel:
         # If the deployment has finished since the plan was made, fall back to an update.
         with suppress(NotFound):
             return marathon.cancel(plan.deployment_id_to_cancel)
     (change,) = plan.changes
-    return specs.update(marathon, change.before, change.after, force=plan.force, replaces_definition=True)
+    return specs.update(marathon, change.before, change.after, force=plan.force, replaces_definition=True, check=check)
 
 
 @frozen(kw_only=True)

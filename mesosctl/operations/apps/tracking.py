@@ -39,7 +39,7 @@ from mesosctl.operations.apps.events import (
     WatchBegan,
     WatchEnded,
 )
-from mesosctl.shared.marathon_model.answers.release import PATIENCE
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.frozen import frozen
@@ -59,8 +59,15 @@ class WaitOptions:
 
     The problems are that the instance is not placed on an agent, is unhealthy, or is unreachable at its URL.
     """
-    stable: float = 5.0
+    stable: float = STABLE_SECONDS
     """How long the new instances must keep running before the release counts as successful."""
+
+    @property
+    def startup_check(self) -> StartupCheck:
+        """The check to send with a release, so that the old instances of an app without checks stay meanwhile."""
+        # Instances that still run at the timeout count as stable. By then, the old instances must have been stopped.
+        outlasts_timeout = self.wait and self.stable >= self.timeout
+        return StartupCheck(stable_seconds=self.timeout / 2 if outlasts_timeout else self.stable)
 
 
 class DeploymentTracker:

@@ -22,6 +22,7 @@ from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.support.frozen import frozen
 
 
@@ -106,6 +107,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             change.after,
             force=self.force,
             replaces_definition=plan.replaces_definition,
+            check=self.options.startup_check,
         )
 
         definition = change.after if plan.replaces_definition else {**change.before, **change.after}
@@ -158,7 +160,10 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(
             connection, emit, self.options, zero_instance_apps=[change.id], risks=list_data_risks(plan.verdict)
         )
-        deployment = specs.update(connection.marathon, change.before, change.after, force=self.force)
+        # Scaling with --force takes over an unfinished release, and so may replace old instances too.
+        deployment = specs.update(
+            connection.marathon, change.before, change.after, force=self.force, check=StartupCheck()
+        )
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED
         tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached)
         return tracker.conclude()

@@ -22,6 +22,7 @@ from mesosctl.inspection.apps.causes.ports import explain_listeners, explain_por
 from mesosctl.inspection.apps.causes.variables import explain_unexpanded_variable
 from mesosctl.inspection.apps.causes.volume_path import explain_absolute_volume_path
 from mesosctl.inspection.apps.logs import LogExcerpt
+from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
 
 LOOKUP_SECONDS = 4.0
 """How long an instance runs before its listeners are looked up, and the time between two lookups.
@@ -123,8 +124,10 @@ def _list_new_instances(app: AppState) -> list[Instance]:
 def _select_suspect(app: AppState) -> Instance | None:
     """Return the running instance that is most likely to show the app's mistake, or None if there is none."""
     instances = _list_new_instances(app)
+    if app.waits_for == WaitsFor.PORT:
+        instances = [instance for instance in instances if instance.task in app.starting]
     # While the app is not ready, a healthy instance is not what the release waits for.
-    if not app.ready:
+    elif not app.ready:
         instances = [instance for instance in instances if app.has_health_checks and not instance.healthy]
     return min(instances, key=lambda instance: instance.task, default=None)
 

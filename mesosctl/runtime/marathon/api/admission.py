@@ -32,7 +32,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime.clock import TURN_SECONDS
 from mesosctl.runtime.http.audit import log_now
-from mesosctl.runtime.marathon.api.context import Context, get_caller_name, read_query_flag
+from mesosctl.runtime.marathon.api.context import Context, get_caller_name, read_query_flag, read_startup_check
 from mesosctl.runtime.marathon.api.errors import TOO_MANY_DEPLOYMENTS
 from mesosctl.runtime.marathon.api.never_root import apply_never_root_marks
 from mesosctl.runtime.marathon.api.rights import (
@@ -106,6 +106,7 @@ class TreeAdmission:
         self._context = context
         self._request = request
         self._force = read_query_flag(request, "force") if force is None else force
+        self._startup_check = read_startup_check(request)
 
     async def deploy(self, *edits: Edit) -> AcceptedChange:
         """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any."""
@@ -256,7 +257,9 @@ class TreeAdmission:
 
     def _plan_update(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
         """Plan the deployment from the old tree to the new one. Raise ValidationError if the change exceeds a limit."""
-        planned = self._context.marathon.plan_update(old, new, restart=_find_restart_ids(edits))
+        planned = self._context.marathon.plan_update(
+            old, new, restart=_find_restart_ids(edits), startup_check=self._startup_check
+        )
         _raise_if_violated(change_excess(old, planned.deployment.target, self._context.setup.limits))
         return planned
 

@@ -10,6 +10,7 @@ a `LazyList`, whose entries are computed and encoded a few at a time.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -45,6 +46,7 @@ from mesosctl.shared.marathon_model import (
     Violation,
     find_unknown_fields,
 )
+from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS, StartupCheck
 from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.validation_limits import request_excess
 
@@ -171,6 +173,21 @@ def read_query_number(request: web.Request, name: str, default: int) -> int:
     if not (text.isascii() and text.isdigit() and len(text) <= _MAX_DIGITS):
         raise ValidationError(Violation(f"/{name}", "must be a whole number, 0 or more"))
     return int(text)
+
+
+def read_startup_check(request: web.Request) -> StartupCheck | None:
+    """Return the startup check that `?stableSeconds=` asks for, or None. Raise ValidationError if it is malformed."""
+    text = request.query.get("stableSeconds")
+    if text is None:
+        return None
+
+    try:
+        seconds = float(text)
+    except ValueError:
+        seconds = math.nan
+    if not 0 <= seconds <= MAX_STABLE_SECONDS:
+        raise ValidationError(Violation("/stableSeconds", f"must be a number from 0 to {MAX_STABLE_SECONDS:g}"))
+    return StartupCheck(stable_seconds=seconds, is_move=read_query_flag(request, "move"))
 
 
 def make_json_response(request: web.Request, value: object, status: int = 200, **headers: str) -> web.Response:

@@ -60,6 +60,7 @@ class OverviewRoutes:
             *_warn_of_old_secrets(marathon, spec),
             *_warn_of_rolled_back_secrets(marathon, spec),
             *list_task_warnings(marathon, spec),
+            *marathon.startup.list_warnings(spec.id),
         )
 
         overview = AppOverview(

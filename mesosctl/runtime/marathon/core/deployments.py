@@ -297,12 +297,17 @@ class Deployments:
         before, after = run.before.get(app_id), run.after.get(app_id)
         kills = frozenset(run.deployment.kills.get(app_id, ()))
         count_before = before.instances if before else 0
-        match run.begun.get(app_id):
-            case "ScaleApplication" if after:
-                return DesiredState(after, after.instances, since=run.since, kills=kills, count_before=count_before)
-            case "RestartApplication" if after:
+        match action := run.begun.get(app_id):
+            case "ScaleApplication" | "RestartApplication" if after:
+                is_restart, check = action == "RestartApplication", run.deployment.startup_check
                 return DesiredState(
-                    after, after.instances, replace=True, since=run.since, kills=kills, count_before=count_before
+                    after,
+                    after.instances,
+                    replace=is_restart,
+                    since=run.since,
+                    kills=kills,
+                    count_before=count_before,
+                    startup_check=check if check and (is_restart or check.is_move) else None,
                 )
             case None if before:
                 return _compute_state_before_turn(before, after)

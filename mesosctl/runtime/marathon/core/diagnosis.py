@@ -35,6 +35,7 @@ from mesosctl.runtime.marathon.core.obstacles import (
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
+from mesosctl.runtime.marathon.core.startup_checks import StartupChecks
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, find_unserved_url
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, format_version, parse_version
@@ -107,6 +108,7 @@ class Diagnoser:
         health: HealthChecks,
         ports: PortChecks,
         readiness: ReadinessChecks,
+        startup: StartupChecks,
         crashes: Crashes,
         agents: AgentWatch,
         replaced: ReplacedTasks,
@@ -120,6 +122,7 @@ class Diagnoser:
         self._health = health
         self._ports = ports
         self._readiness = readiness
+        self._startup = startup
         self._crashes = crashes
         self._agents = agents
         self._replaced = replaced
@@ -193,6 +196,8 @@ class Diagnoser:
         )
         if turn is None:
             return _replace(diagnosis, symptoms=symptoms)
+        if closed_port := self._startup.describe_closed_port(active):
+            symptoms += (closed_port,)
         # The deployment is stuck if one of the symptoms has lasted too long.
         is_stuck = find_release_failure(symptoms, since=turn.deployment.version) is not None
         progress = self._measure_progress(app, turn, active, failing, waiting)
@@ -240,7 +245,10 @@ class Diagnoser:
 
         # Build the summary, such as "2 of 3 new instances healthy, 1 old still serving".
         ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
-        goal_word = "healthy" if app.has_health_checks else "running"
+        starting = [
+            instance for instance in pending if self._is_running(instance) and self._startup.find_wait(instance)
+        ]
+        goal_word = "healthy" if app.has_health_checks else "ready" if starting else "running"
         numbers = f"{ready_count} of {app.instances} instances {goal_word}"
         if old:
             numbers = f"{ready_count} of {app.instances} new instances {goal_word}, {serving_count} old still serving"
@@ -252,6 +260,7 @@ class Diagnoser:
             new=len(new),
             ready=ready_count,
             old=len(old),
+            starting=tuple(instance.id if isinstance(app, Pod) else instance.task_id for instance in starting),
             old_healthy=serving_count,
             waits_for=wait.waits_for,
             health_error=wait.health_error,
@@ -279,6 +288,13 @@ class Diagnoser:
         ]:
             error = next(filter(None, map(self._health.last_error, not_yet_healthy)), "")
             return _DeploymentWait(WaitsFor.HEALTH_CHECK, _append_error("waiting for the health check", error), error)
+        startup_waits = set(map(self._startup.find_wait, running))
+        if WaitsFor.PORT in startup_waits:
+            closed_port = self._startup.describe_closed_port(running)
+            reason = f"waiting for a port to open: {closed_port.reason}" if closed_port else "probing the ports"
+            return _DeploymentWait(WaitsFor.PORT, reason)
+        if WaitsFor.STABLE in startup_waits:
+            return _DeploymentWait(WaitsFor.STABLE, "checking that a new instance keeps running")
         if running:
             error = next(filter(None, map(self._readiness.last_error, running)), "")
             return _DeploymentWait(WaitsFor.READINESS_CHECK, _append_error("waiting for the readiness check", error))

@@ -62,6 +62,7 @@ from mesosctl.runtime.marathon.core.residents import ResidentInstances
 from mesosctl.runtime.marathon.core.routes import RouteTable, UpstreamState
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.serving import Serving
+from mesosctl.runtime.marathon.core.startup_checks import StartupChecks
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
     Deployment,
@@ -98,6 +99,7 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model.answers.balancers import BalancerKind
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
@@ -173,6 +175,7 @@ class Marathon:
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
+        self.startup = StartupChecks(clock, self.ports, self.crashes, self._reconcile_now)
 
         self.routes = RouteTable(self)
         self.departures = Departures(clock, effects, lambda: self.serving.get_ingress_settings())
@@ -187,6 +190,7 @@ class Marathon:
             self._health,
             self.ports,
             self._readiness,
+            self.startup,
             self.crashes,
             self.agents,
             self._replaced,
@@ -295,6 +299,10 @@ class Marathon:
     def has_master(self) -> bool:
         return self._connected
 
+    @property
+    def _seconds_connected(self) -> float:
+        return self._clock.monotonic() - self._connected_at if self._connected else 0.0
+
     def instances(self, app_id: str | None = None) -> list[Instance]:
         """Return the instances of one app or of all, including those that wait to be launched."""
         return self._instances.all() if app_id is None else self._instances.list_by_app(app_id)
@@ -355,7 +363,8 @@ class Marathon:
             # An instance without health checks counts as healthy.
             healthy = self.healthy(instance) if instance.app.has_health_checks else True
             if healthy is not False:
-                return "ready" if healthy and self.passes_readiness(instance) else "unknown"
+                is_ready = healthy and self.passes_readiness(instance) and not self.startup.is_withheld(instance)
+                return "ready" if is_ready else "unknown"
         elif not instance.condition.unreachable:
             return None
         return "unreachable" if self._may_serve(instance) else None
@@ -552,6 +561,8 @@ class Marathon:
                 self._readiness.handle_probe_result(probe, result)
             case Purpose.PORT:
                 self.ports.handle_probe_result(probe, result)
+                if probe.app_id in self.startup:
+                    self._queue.add(probe.app_id)
             case Purpose.BALANCER:
                 balancers = self.departures.balancers[BalancerKind(probe.app_id)]
                 balancers.record_probe_result(probe.task_id, is_live=result.connected)
@@ -570,6 +581,7 @@ class Marathon:
         restart: Collection[str] = (),
         rolled_back: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
+        startup_check: StartupCheck | None = None,
     ) -> PlannedUpdate:
         """Validate a change from the tree `old` to the tree `new`, and return the plan for the change.
 
@@ -591,6 +603,7 @@ class Marathon:
 
         kill_ids = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
         deployment = plan(self._make_uuid(), old, target, version, self._has_stale_instances, kill_ids)
+        deployment = _replace(deployment, startup_check=startup_check)
         changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
         if deployment.steps:
             changes.append(DeploymentAdded(deployment))
@@ -746,11 +759,15 @@ class Marathon:
         if desired is None:
             app = self._specs.get(app_id)
             if app is None and not instances:
+                self.startup.forget(app_id)
                 return
             # Without a definition, the app has been removed, and its remaining instances must be removed too.
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, count=0, remove=True)
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._is_waiting_for_resize(desired, instances))
+        self.startup.review(desired, instances, self._seconds_connected)
+        if self.startup.is_surveying(app_id):
+            desired = _replace(desired, awaits_probes=True)
 
         result = reconcile(desired, instances, self._health_view)
         if not (result.kill or result.launch):
@@ -774,8 +791,7 @@ class Marathon:
 
     def _stop_instance_to_make_room(self, desired: DesiredState) -> None:
         """Stop one old instance if the cluster otherwise has no room for a new instance (see `giving_way.py`)."""
-        seconds_connected = self._clock.monotonic() - self._connected_at if self._connected else 0.0
-        if (instance := self._giving_way.choose(desired, seconds_connected)) and instance.agent:
+        if (instance := self._giving_way.choose(desired, self._seconds_connected)) and instance.agent:
             message = f"instance on {instance.agent.host} stopped to make room for its successor"
             self.history.record_incident(instance, EventKind.KILLED, message)
             self._lifecycle.stop(instance)
@@ -844,7 +860,7 @@ class Marathon:
             return False
         if instance.app.has_health_checks and not self._health.healthy(instance):
             return False
-        return self._readiness.ready(instance)
+        return self._readiness.ready(instance) and self.startup.find_wait(instance) is None
 
     def _on_unhealthy(self, instance: Instance, reason: str) -> None:
         self._lifecycle.kill_unhealthy(instance, reason)
@@ -870,6 +886,8 @@ class Marathon:
 
         A failed check counts as unknown (None) if the network may have caused the failure.
         """
+        if self.startup.is_broken(instance):
+            return False
         healthy = self._health.healthy(instance)
         return None if healthy is False and self._may_serve(instance) else healthy
 

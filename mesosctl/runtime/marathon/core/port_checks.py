@@ -18,6 +18,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
 
+from msgspec.structs import replace
+
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -39,6 +41,7 @@ _CLOSED_PORT_ADVICE = (
     "the app must listen on all addresses, at $PORT0 or its containerPort. If it starts slowly, add a health check "
     "of that port; if it no longer needs the port, remove it from the definition"
 )
+_STANDBY_ADVICE = "If it can listen only after the old instance has stopped, set minimumHealthCapacity to 0"
 
 
 @dataclass(slots=True)
@@ -88,8 +91,7 @@ class PortChecks:
     def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
         """Return the state of each of the app's ports, and start probing the ports that were not probed yet."""
         vips = self._list_vip_ports(spec)
-        indexes = range(min(len(ports_of(spec)), _MAX_PROBED_PORTS))
-        return tuple(self._examine_port(spec, index, has_vip=index in vips) for index in indexes)
+        return tuple(self._examine_port(spec, port, has_vip=port.index in vips) for port in list_port_identities(spec))
 
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
         """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None.
@@ -97,7 +99,8 @@ class PortChecks:
         This also starts probing these ports. In the resulting `Symptom`, `seconds` is how long the task has run, and
         `start_seconds` is how long the task may take to open the port.
         """
-        symptoms = [self._examine_port(spec, index, has_vip=True).symptom for index in self._list_vip_ports(spec)]
+        vip_ports = [list_port_identities(spec)[index] for index in self._list_vip_ports(spec)]
+        symptoms = [self._examine_port(spec, port, has_vip=True).symptom for port in vip_ports]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
 
     def measure_time_to_listen(self, instance: Instance) -> float:
@@ -113,7 +116,7 @@ class PortChecks:
         )
         took = 0.0
         for index in expected[:_MAX_PROBED_PORTS]:
-            state = self._query_state(instance, index)
+            state = self.query_state(instance, index)
             if state in (PortState.CLOSED, PortState.PENDING):
                 return math.inf
             if state is PortState.OPEN:
@@ -154,12 +157,12 @@ class PortChecks:
             # Drop the state, so that the next query does not get an outdated answer.
             self._tests.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
 
-    def _examine_port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
+    def _examine_port(self, spec: RunSpec, port: AppPort, *, has_vip: bool) -> AppPort:
         """Return the state of one of the app's ports. It is CLOSED only if each examined instance refuses a probe."""
-        port, running = ports_of(spec)[index], self._list_running(spec)
+        index, running = port.index, self._list_running(spec)
         # Use the first state that is not CLOSED. The generator is lazy, so an instance is probed only after all earlier
         # instances have refused a connection.
-        states = (self._query_state(instance, index) for instance in running)
+        states = (self.query_state(instance, index) for instance in running)
         default_state = PortState.CLOSED if running else PortState.UNKNOWN
         state = next((state for state in states if state is not PortState.CLOSED), default_state)
 
@@ -168,14 +171,7 @@ class PortChecks:
             longest_running = max(running, key=self._seconds_running)
             symptom = self._describe_closed_port(longest_running, index, has_vip)
 
-        return AppPort(
-            index=index,
-            name=port.name or "",
-            container_port=getattr(port, "containerPort", None) or 0,
-            has_vip=has_vip,
-            state=state,
-            symptom=symptom,
-        )
+        return replace(port, has_vip=has_vip, state=state, symptom=symptom)
 
     def _list_running(self, spec: RunSpec) -> list[Instance]:
         """Return up to `_MAX_PROBED_INSTANCES` running instances, leaving out any that run an outdated definition."""
@@ -188,11 +184,10 @@ class PortChecks:
         )
         return list(islice(running, _MAX_PROBED_INSTANCES))
 
-    def _query_state(self, instance: Instance, index: int) -> PortState:
+    def query_state(self, instance: Instance, index: int) -> PortState:
         """Return what is known about one port of a task. The first query sends a probe and returns PENDING."""
-        host_ports = [port for task in instance.tasks for port in task.ports]
-        host_port = host_ports[index] if index < len(host_ports) else None
-        if not host_port or not instance.agent or "tcp" not in ports_of(instance.app)[index].protocol:
+        host_port = _find_tcp_host_port(instance, index)
+        if not host_port or not instance.agent:
             return PortState.UNKNOWN
 
         tests, now = self._tests.setdefault(instance.app_id, {}), self._clock.monotonic()
@@ -213,6 +208,11 @@ class PortChecks:
         )
         self._effects.probe(probe)
         return PortState.PENDING
+
+    def describe_unopened_port(self, instance: Instance, index: int) -> Symptom:
+        """Return the symptom of a replacement that refuses connections at a port of the old instances."""
+        symptom = self._describe_closed_port(instance, index, has_vip=index in self._list_vip_ports(instance.app))
+        return replace(symptom, kind=SymptomKind.PORT, fix=f"{symptom.fix}. {_STANDBY_ADVICE}")
 
     def _describe_closed_port(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
         assert instance.agent
@@ -243,6 +243,30 @@ class PortChecks:
 
     def _seconds_running(self, instance: Instance) -> float:
         return max(0.0, self._clock.now() - instance.since)
+
+
+def can_probe(instance: Instance, index: int) -> bool:
+    """Return whether the instance's port with this index is a TCP port that is published on its host."""
+    return bool(instance.agent and _find_tcp_host_port(instance, index))
+
+
+def list_port_identities(spec: RunSpec) -> list[AppPort]:
+    """Return the app's ports without their state, for `find_successor_port`."""
+    return [
+        AppPort(
+            index=index,
+            name=port.name or "",
+            container_port=getattr(port, "containerPort", None) or 0,
+            state=PortState.UNKNOWN,
+        )
+        for index, port in enumerate(ports_of(spec)[:_MAX_PROBED_PORTS])
+    ]
+
+
+def _find_tcp_host_port(instance: Instance, index: int) -> int | None:
+    host_ports = [port for task in instance.tasks for port in task.ports]
+    is_tcp = index < len(host_ports) and "tcp" in ports_of(instance.app)[index].protocol
+    return host_ports[index] if is_tcp else None
 
 
 def _list_health_check_ports(spec: RunSpec) -> list[int]:

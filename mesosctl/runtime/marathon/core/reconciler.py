@@ -45,6 +45,7 @@ from mesosctl.runtime.marathon.core.fallbacks import is_fallback, select_expenda
 from mesosctl.runtime.marathon.core.kill_selection import select, select_surplus
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 
 _REST_FACTOR = 3
 """After a run that took too long, `ReconcileQueue` pauses for this multiple of the run's duration.
@@ -84,6 +85,10 @@ class DesiredState(msgspec.Struct, frozen=True):
 
     No running instance is replaced while this is true.
     """
+    startup_check: StartupCheck | None = None
+    """Set if the deployment has asked for a startup check, and its current step replaces instances of the app."""
+    awaits_probes: bool = False
+    """Whether the startup check is still probing the old instances. No running instance is replaced until then."""
 
 
 class ReconcileResult(NamedTuple):
@@ -100,7 +105,7 @@ class HealthView(NamedTuple):
     healthy: Callable[[Instance], bool | None]
     """Whether the instance passes its health checks, or None if that is unknown."""
     ready: Callable[[Instance], bool]
-    """Whether the instance is running, and has passed its health checks and readiness checks, if it has any."""
+    """Whether the instance is running, and has passed its health, readiness or startup checks, if it has any."""
     has_check_results: Callable[[Instance], bool]
     """Whether each health check of the instance has had a result yet, good or bad. True if it has no checks."""
     serves: Callable[[Instance], bool]
@@ -241,9 +246,9 @@ def _advance_upgrade(
     surplus_new = len(new) - desired.count
     if killable_count > 0:
         kill += select(desired.app, serving, killable_count, desired.kills, view.healthy)
-    # A new task would not fit into the instance's reservation yet, so stopping the running task would only cause an
+    # If a new task would not fit into the instance's reservation yet, stopping the running task would only cause an
     # outage.
-    if desired.lacks_room:
+    if desired.lacks_room or desired.awaits_probes:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if surplus_new > 0:
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)

@@ -26,6 +26,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import Group, Pod, RunSpec
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 
 _INSTANCE_SEPARATOR = ".instance-"
 """The separator between the app's name and the UUID in an instance's id."""
@@ -404,6 +405,7 @@ class Deployment(msgspec.Struct, frozen=True):
     steps: tuple[Step, ...]
     kills: dict[str, tuple[str, ...]] = {}
     """Instances to kill first when an app is scaled down, by app."""
+    startup_check: StartupCheck | None = None
 
     @property
     def affected(self) -> tuple[str, ...]:

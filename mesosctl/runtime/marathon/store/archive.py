@@ -212,6 +212,7 @@ class Archive:
                         target=trees[stored.target],
                         steps=stored.steps,
                         kills=stored.kills,
+                        startup_check=stored.startup_check,
                     )
                 )
 

@@ -42,6 +42,7 @@ from mesosctl.runtime.marathon.core.structs import (
     Step,
     TaskAgent,
 )
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 
 T = TypeVar("T")
 
@@ -130,6 +131,7 @@ class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     steps: tuple[Step, ...] = field(name="steps")
     kills: dict[str, tuple[str, ...]] = field(name="kills", default={})
     """The instances to kill first when an app is scaled down, by app id."""
+    startup_check: StartupCheck | None = field(name="startupCheck", default=None)
 
 
 def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
@@ -139,6 +141,7 @@ def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
         deployment.target.version,
         deployment.steps,
         deployment.kills,
+        deployment.startup_check,
     )
 
 

@@ -47,6 +47,10 @@ class WaitsFor(StrEnum):
     LAUNCH = "launch"
     HEALTH_CHECK = "health-check"
     READINESS_CHECK = "readiness-check"
+    PORT = "port"
+    """A new instance of an app without checks has yet to open a port on which the old instances listen."""
+    STABLE = "stable"
+    """No new instance of an app without checks has stayed up for long enough yet."""
     SHUTDOWN = "shutdown"
 
 
@@ -55,6 +59,7 @@ class SymptomKind(StrEnum):
     HEALTH_CHECK = "health-check"
     PLACEMENT = "placement"
     NOT_SERVED = "not-served"
+    PORT = "port"
 
 
 class InstanceCounts(msgspec.Struct, frozen=True):
@@ -158,6 +163,8 @@ class DeploymentProgress(msgspec.Struct, frozen=True, kw_only=True, rename="came
     """The number of launched instances of the present configuration."""
     ready: int = 0
     """The number of new instances that run and have passed their health and readiness checks."""
+    starting: tuple[str, ...] = ()
+    """The ids of the new tasks, or instances of a pod, that run but have yet to pass the startup check."""
     old: int = 0
     old_healthy: int = 0
     """The number of old instances that run and are not known to be unhealthy."""

@@ -6,6 +6,7 @@ instances. The second reports all the ports on which one instance listens, as th
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import StrEnum
 
 import msgspec
@@ -58,3 +59,16 @@ class TaskListener(msgspec.Struct, frozen=True):
 class ListenerList(msgspec.Struct, frozen=True):
     listeners: tuple[TaskListener, ...] | None = None
     """None if the listeners are unknown, as with Apache Mesos and with agents older than 0.7."""
+
+
+def find_successor_port(old: AppPort, before: Sequence[AppPort], after: Sequence[AppPort]) -> AppPort | None:
+    """Return the port in `after` that corresponds to the port `old`, or None if the release has removed it.
+
+    Ports are matched by name, then by container port, and then by position.
+    """
+    same_name = [port for port in after if old.name and port.name == old.name]
+    same_number = [port for port in after if old.container_port and port.container_port == old.container_port]
+    # Do not match by position if a port has been removed, because the other ports' positions may have shifted.
+    same_position = [after[old.index]] if len(after) >= len(before) else []
+    matches = same_name or same_number or same_position
+    return matches[0] if matches else None

@@ -18,6 +18,26 @@ CRASHES_UNTIL_FAILURE = 3
 """A release has failed once one instance has crashed this many times in a row."""
 PATIENCE = 15.0
 """How many seconds a symptom other than crashes may last, in addition to the time that instances need to start."""
+STABLE_SECONDS = 5.0
+"""How long new instances must keep running by default. The web UI has the same value in its `api.js`."""
+MAX_STABLE_SECONDS = 86400.0
+
+
+class StartupCheck(msgspec.Struct, frozen=True):
+    """A request that the old instances of an app without checks stay until their replacements work.
+
+    A client adds it to a change as query parameters, which Apache Marathon and releases up to 0.7.0 ignore. Marathon
+    stores it with the deployment, and carries it out in `core/startup_checks.py`.
+    """
+
+    stable_seconds: float = msgspec.field(name="stableSeconds", default=STABLE_SECONDS)
+    """How long the first replacement must stay up."""
+    is_move: bool = msgspec.field(name="move", default=False)
+    """Whether the instances that scaling adds are replacements too, as in a drain."""
+
+    def to_query(self) -> dict[str, str]:
+        seconds = {"stableSeconds": f"{min(self.stable_seconds, MAX_STABLE_SECONDS):g}"}
+        return {**seconds, "move": "true"} if self.is_move else seconds
 
 
 class ReleaseFailure(msgspec.Struct, frozen=True):
@@ -79,6 +99,6 @@ def _format_headline(symptom: Symptom) -> str:
             return f"is not healthy after {symptom.seconds:.0f} s"
         case SymptomKind.PLACEMENT:
             return "cannot be placed"
-        case SymptomKind.NOT_SERVED:
+        case SymptomKind.NOT_SERVED | SymptomKind.PORT:
             return "is not served"
     return "has failed"

@@ -150,6 +150,8 @@ class WarningCode(StrEnum):
     """A task listens only at a loopback address, so nothing but the ingress on its own host reaches it."""
     STALE_BALANCER = "stale-balancer"
     """The ingress or a VIP on a live host routes only to tasks that have been replaced."""
+    PORT_UNANSWERED = "port-unanswered"
+    """The startup check went on without knowing whether the new instances listen."""
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"

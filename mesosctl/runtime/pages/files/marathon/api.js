@@ -4,6 +4,8 @@ import { address, reach } from "../ui.js";
 
 const BASE = "..";
 const LOCKED = 409;
+/** Keeps the old instances of an app without checks until the new ones work, as `mesosctl app apply` does. */
+const STARTUP_CHECK = { stableSeconds: 5 };
 
 /** Marathon refuses the request. */
 export class Refused extends Error {
@@ -43,8 +45,10 @@ async function ask(method, path, query, body) {
 export const read = (path, query = []) => ask("GET", path, query);
 
 /** The answer to a change; `force` replaces deployments in progress. Throws as `read` does. */
-export const change = (method, path, { query = {}, body, force = false } = {}) =>
-  ask(method, path, force ? { ...query, force: true } : query, body);
+export function change(method, path, { query = {}, body, force = false } = {}) {
+  const mayReplaceInstances = method !== "DELETE" && /^v2\/(apps|pods|groups)\//.test(path);
+  return ask(method, path, { ...query, ...(mayReplaceInstances && STARTUP_CHECK), ...(force && { force }) }, body);
+}
 
 export const appPath = (id) => `v2/apps${id}`;
 export const podPath = (id) => `v2/pods${id}`;

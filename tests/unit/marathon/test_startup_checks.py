@@ -1,0 +1,265 @@
+"""In a deployment with a startup check, an app without checks keeps its old instances until the new ones work."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from mesosctl.runtime.marathon.core.effects import ProbeResult
+from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS
+from mesosctl.runtime.marathon.core.structs import Goal, Snapshot
+from mesosctl.runtime.marathon.store.records import StoredDeployment, decode_value, encode_value, to_stored_deployment
+from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import put, update_app
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, StartupCheck, find_release_failure
+from tests.unit.marathon_core import World
+
+OPEN = ProbeResult(connected=True)
+REFUSED = ProbeResult(connected=False, refused=True)
+SILENT = ProbeResult(connected=False)
+DEFAULT_CHECK = StartupCheck()
+STEP = 0.5
+
+
+class Site(World):
+    """Runs the app /web. `answers` has the result of a port probe by task id or by command, and OPEN by default."""
+
+    def __init__(self, *, snapshot=None, start=None, **fields):
+        super().__init__(**({"snapshot": snapshot, "start": start} if snapshot else {}))
+        self.answers = {}
+        self.resources = lambda: "cpus:8;mem:4096;ports:[31000-31999]"
+        if not snapshot:
+            self.put({"id": "web", "cmd": "v1", "cpus": 1, "mem": 32, "portDefinitions": [{"port": 0}], **fields})
+            self.run(10)
+
+    def release(self, check=DEFAULT_CHECK, **fields):
+        root = self.marathon.root
+        changed = put(root, update_app(self.marathon.apps["/web"], {"id": "web", **fields}, partial=True))
+        return self.marathon.commit_update(self.marathon.plan_update(root, changed, startup_check=check), force=True)
+
+    def run(self, seconds):
+        for _ in range(int(seconds / STEP)):
+            killed, self.effects.kills = self.effects.kills, []
+            for task_id, _, _ in killed:
+                self.status(task_id, TaskState.TASK_KILLED)
+            for task in self.offer(resources=self.resources()):
+                self.status(task.task_id.value)
+            probes, self.effects.probes = self.effects.probes, []
+            for probe in probes:
+                if instance := self.marathon.find_instance(probe.task_id):
+                    answer = self.answers.get(probe.task_id) or self.answers.get(instance.app.cmd, OPEN)
+                    self.marathon.handle_probe_result(probe, answer)
+            self.clock.advance(STEP)
+
+    def fail_over(self, after=0):
+        deployments = tuple(progress.deployment for progress in self.marathon.deployments)
+        snapshot = Snapshot(self.marathon.root, tuple(self.marathon.instances()), deployments)
+        successor = Site(snapshot=snapshot, start=self.clock.now() + after)
+        successor.answers = self.answers
+        return successor
+
+    def list_tasks(self, cmd):
+        return [instance.task_id for instance in self.running("/web") if instance.app.cmd == cmd]
+
+    @property
+    def commands(self):
+        return sorted(instance.app.cmd for instance in self.running("/web") if instance.goal is Goal.RUNNING)
+
+    @property
+    def routed(self):
+        instances = self.running("/web")
+        return sorted(instance.app.cmd for instance in instances if self.marathon.upstream_state(instance) == "ready")
+
+    @property
+    def diagnosis(self):
+        return self.marathon.diagnose(self.marathon.apps["/web"])
+
+    @property
+    def warnings(self):
+        return [warning.code for warning in self.marathon.startup.list_warnings("/web")]
+
+
+def test_the_old_instances_stay_until_a_new_one_has_stayed_up():
+    site = Site(instances=2)
+    site.release(cmd="v2")
+    site.run(4.5)
+    assert site.commands == site.routed == ["v1", "v1", "v2", "v2"]
+    assert site.diagnosis.deploying.waits_for == "stable"
+    assert sorted(site.diagnosis.deploying.starting) == sorted(site.list_tasks("v2"))
+    site.run(2)
+    assert (site.commands, site.marathon.deployments, site.warnings) == (["v2", "v2"], [], [])
+
+
+@pytest.mark.parametrize(
+    ("check", "fields"),
+    [
+        (None, {}),
+        (DEFAULT_CHECK, {"healthChecks": [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1}]}),
+        (StartupCheck(stable_seconds=0), {}),
+        (DEFAULT_CHECK, {"upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}),
+    ],
+    ids=["plain request", "health check", "no stable time", "no overlap"],
+)
+def test_releases_that_do_not_wait(check, fields):
+    site = Site()
+    site.release(check, cmd="v2", **fields)
+    site.run(3.5)
+    assert (site.commands, site.marathon.deployments) == (["v2"], [])
+
+
+def test_a_crashing_release_never_stops_an_old_instance():
+    site = Site()
+    old = site.list_tasks("v1")
+    deployment = site.release(cmd="v2")
+    for _ in range(3):
+        site.run(4)
+        site.status(*site.list_tasks("v2"), TaskState.TASK_FAILED)
+    assert "keeps failing" in find_release_failure(site.diagnosis.symptoms).message
+
+    site.marathon.cancel(deployment.id)
+    site.run(2)
+    assert (site.list_tasks("v1"), site.commands, site.marathon.deployments) == (old, ["v1"], [])
+
+
+def test_a_slow_starter_gets_no_requests_until_it_listens():
+    site = Site()
+    site.answers["v2"] = REFUSED
+    site.release(cmd="v2")
+    site.run(LISTEN_SECONDS)
+    assert (site.commands, site.routed) == (["v1", "v2"], ["v1"])
+    assert site.diagnosis.deploying.waits_for == "port"
+    assert not find_release_failure(site.diagnosis.symptoms)
+
+    site.answers["v2"] = OPEN
+    site.run(5)
+    assert site.commands == site.routed == ["v2"]
+
+
+@pytest.mark.parametrize("later", [REFUSED, SILENT])
+def test_each_replacement_must_open_the_port(later):
+    site = Site(instances=2)
+    site.answers["v2"] = REFUSED
+    site.release(cmd="v2")
+    site.run(2)
+    good, bad = site.list_tasks("v2")
+    site.answers |= {good: OPEN, bad: later}
+    site.run(LISTEN_SECONDS + PATIENCE)
+    failure = find_release_failure(site.diagnosis.symptoms)
+    assert failure.message == "is not served: the port /portDefinitions(0) refuses connections on a1"
+    assert (failure.symptom.task_id, site.diagnosis.deploying.stuck) == (bad, True)
+
+    site.run(600)
+    assert site.commands == ["v1", "v2", "v2"]
+    site.answers[bad] = OPEN
+    site.run(35)
+    assert site.commands == ["v2", "v2"]
+
+
+@pytest.mark.parametrize(("silent", "seconds"), [(["v2"], LISTEN_SECONDS), (["v1", "v2"], 4)])
+def test_a_release_goes_on_with_a_warning_if_no_probe_is_answered(silent, seconds):
+    site = Site()
+    site.answers = dict.fromkeys(silent, SILENT)
+    site.release(cmd="v2")
+    site.run(seconds - 1)
+    assert site.commands == ["v1", "v2"]
+    site.run(6)
+    assert (site.commands, site.warnings) == (["v2"], ["port-unanswered"])
+    site.clock.advance(600)
+    assert site.warnings == []
+
+
+@pytest.mark.parametrize("case", ["unused", "removed", "udp", "standby"])
+def test_ports_that_are_not_required(case):
+    site = Site(instances=2)
+    site.answers["v2"] = REFUSED
+    refusing = {"unused": site.list_tasks("v1"), "standby": site.list_tasks("v1")[:1]}.get(case, [])
+    site.answers |= dict.fromkeys(refusing, REFUSED)
+    ports = {"removed": [], "udp": [{"port": 0, "protocol": "udp"}]}.get(case, [{"port": 0}])
+    site.release(cmd="v2", portDefinitions=ports)
+    site.run(7)
+    assert (site.commands, site.marathon.deployments, site.warnings) == (["v2", "v2"], [], [])
+
+
+def test_a_port_that_the_old_version_opens_late_is_required_too():
+    site = Site()
+    site.answers = {"v1": REFUSED, "v2": REFUSED}
+    site.release(cmd="v2")
+    site.run(2)
+    site.answers["v1"] = OPEN
+    site.run(30)
+    assert site.commands == ["v1", "v2"]
+
+
+def test_a_correction_replaces_the_stuck_release_first():
+    site = Site(killSelection="OLDEST_FIRST")
+    site.answers = {"v2": REFUSED, "v3": REFUSED}
+    site.release(cmd="v2")
+    site.run(10)
+    site.release(cmd="v3")
+    site.run(20)
+    assert site.commands == ["v1", "v3"]
+
+
+def test_only_the_first_replacement_waits_for_the_stable_time():
+    site = Site(instances=4, upgradeStrategy={"minimumHealthCapacity": 1, "maximumOverCapacity": 0.25})
+    site.release(StartupCheck(stable_seconds=30), cmd="v2")
+    site.run(29)
+    assert site.commands == [*["v1"] * 4, "v2"]
+    site.run(8)
+    assert site.commands == ["v2"] * 4
+
+
+def test_an_old_instance_still_gives_way_in_a_full_cluster():
+    def list_free_resources():
+        used = sum(instance.task is not None for instance in site.marathon.instances())
+        return f"cpus:{2.5 - used};mem:4096;ports:[31000-31999]"
+
+    site = Site(instances=2)
+    site.resources = list_free_resources
+    site.release(cmd="v2")
+    for _ in range(40):
+        site.run(1)
+        assert site.routed
+        assert not find_release_failure(site.diagnosis.symptoms)
+    assert (site.commands, site.marathon.deployments) == (["v2", "v2"], [])
+
+
+def test_a_new_leader_continues_the_check():
+    site = Site()
+    site.answers["v2"] = REFUSED
+    site.release(cmd="v2")
+    site.run(10)
+    site = site.fail_over()
+    site.run(30)
+    assert site.commands == ["v1", "v2"]
+    site.answers["v2"] = OPEN
+    site.run(5)
+    assert (site.commands, site.marathon.deployments) == (["v2"], [])
+
+
+def test_the_time_without_a_leader_does_not_count_as_stable():
+    site = Site()
+    site.release(cmd="v2")
+    site.run(1)
+    site = site.fail_over(after=60)
+    site.run(4)
+    assert site.commands == ["v1", "v2"]
+    site.run(2)
+    assert site.commands == ["v2"]
+
+
+@pytest.mark.parametrize(("is_move", "starting"), [(True, 1), (False, 0)])
+def test_added_instances_are_checked_only_in_a_move(is_move, starting):
+    site = Site()
+    site.answers = {"v1": REFUSED, site.list_tasks("v1")[0]: OPEN}
+    site.release(StartupCheck(is_move=is_move), instances=2)
+    site.run(20)
+    assert len(site.marathon.deployments) == starting
+    assert len(site.routed) == 2 - starting
+
+
+def test_the_check_is_stored_as_one_more_optional_field():
+    deployment = Site().release(StartupCheck(stable_seconds=7), cmd="v2")
+    stored = encode_value(to_stored_deployment(deployment))
+    assert decode_value(stored, StoredDeployment).startup_check == StartupCheck(stable_seconds=7)
+    assert set(msgspec.json.decode(stored)) == {"version", "original", "target", "steps", "startupCheck"}
