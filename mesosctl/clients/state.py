@@ -129,6 +129,14 @@ class Instance:
         return self.containers or (self.task,)
 
     @property
+    def uptime(self) -> float:
+        """The seconds that have certainly passed `since`, even if this machine's clock is a little ahead."""
+        try:
+            return server_time.now() - server_time.NOISE_SECONDS - datetime.fromisoformat(self.since).timestamp()
+        except ValueError:
+            return 0.0
+
+    @property
     def young(self) -> bool:
         """Whether the task is still staging, so that its agent may not know it yet."""
         return self.state == "TASK_STAGING"

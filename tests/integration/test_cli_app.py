@@ -173,6 +173,21 @@ def test_a_failing_app(cli: Cli) -> None:
     cli.marathon.until(lambda: "so far" in cli("logs", "failing", code=None))
 
 
+def test_update_rolls_back_on_request_and_wait_never_does(cli: Cli) -> None:
+    cli("run", "-", given=sleeper("worker", backoffSeconds=0))
+    (task,) = cli.get("/v2/apps/worker/tasks")["tasks"]
+    crash = ("update", "worker", "cmd=exit 3", "--stable", "60")
+    assert "/worker is rolled back: 1 of 1 running" in cli(*crash, "--rollback", code=ExitCode.FAILED)
+
+    cli(*crash, "--no-wait")
+    told = cli("wait", "worker", "-o", "json", code=ExitCode.FAILED)
+    document, _ = json.JSONDecoder().raw_decode(told)
+    (deployment,) = cli.get("/v2/deployments")
+    assert document["apps"][0]["deployment"] == deployment["id"]
+    assert document["apps"][0]["failure"].startswith("keeps failing")
+    assert task["id"] in [each["id"] for each in cli.get("/v2/apps/worker/tasks")["tasks"]]
+
+
 def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None:
     checked = {"protocol": "COMMAND", "command": {"value": "test -e up"}, "delaySeconds": 0, "intervalSeconds": 1}
     good = sleeper("shop", cmd="touch up; sleep 1000", healthChecks=[checked], backoffSeconds=0)

@@ -57,6 +57,7 @@ TOUR = """
 0 secret remove: token --yes
 0 app run: app.yaml --stable 0
 0 app scale: web 2
+0 app wait: web --stable 0
 0 app update: web mem=48 --stable 0
 2 app restart: web --dry-run
 0 app apply: shop.yaml --stable 0

@@ -15,7 +15,14 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.app.options import deployment_options, force_option, release_options, rollback_option, waiting_options
+from mesosctl.cli.app.options import (
+    deployment_options,
+    force_option,
+    release_options,
+    rollback_option,
+    stable_option,
+    waiting_options,
+)
 from mesosctl.cli.common import ignored_yes_option, var_option
 from mesosctl.cli.connection import complete_id, id_argument
 from mesosctl.cli.envelope import with_output_document
@@ -161,6 +168,12 @@ class KillView(AppsView[KillPlan]):
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @click.option("--replace", is_flag=True, help="Reset fields that the file omits to their defaults.")
 @var_option
+@click.option(
+    "--rollback/--no-rollback",
+    default=False,
+    show_default=True,
+    help="Return to the previous version if the new instances fail.",
+)
 @accept_mistake_option
 @force_option
 @release_options
@@ -170,6 +183,7 @@ def update(
     changes: tuple[str, ...],
     replace: bool,
     file_variables: Variables,
+    rollback: bool,
     accepted: tuple[str, ...],
     force: bool,
     dry_run: bool,
@@ -187,10 +201,12 @@ def update(
 
     Fields that FILE omits keep their values, unless you pass --replace.
 
+    If the new instances fail, the change stays in place, unless you pass --rollback.
+
     \b
     Examples:
       mesosctl app update web instances=3 cpus=0.5
-      mesosctl app update web container.docker.image=web:2
+      mesosctl app update web container.docker.image=web:2 --rollback
       mesosctl app update web healthChecks.0.path=/up
       mesosctl app update web env.MODE=fast env.OLD-
     """
@@ -200,6 +216,7 @@ def update(
         replaces_definition=replace,
         file_variables=file_variables,
         options=options,
+        rolls_back=rollback,
         force=force,
         accepted=accepted,
     )
@@ -218,12 +235,18 @@ class UpdateView(AppsView[UpdatePlan]):
 
 
 @click.command(short_help="Wait until apps are deployed.")
+@with_output_document("app wait")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
+@stable_option
 @waiting_options
 def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
     """Wait until apps are deployed.
 
-    An app is deployed when all its instances are running and pass their health checks, if it has any.
+    An app is deployed when all its instances pass their health checks, if it has any, and have kept running for the
+    --stable time.
+
+    The command fails at once if an app keeps crashing, or if its release is cancelled or replaced by another change.
+    With any other problem, it waits until the timeout. It never rolls back.
 
     \b
     Example:

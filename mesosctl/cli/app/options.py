@@ -44,7 +44,7 @@ _patience_option = _make_seconds_option(
     "How long a new instance may wait for a host, be unreachable through the ingress, or stay unhealthy, "
     "before the deployment fails. A health check's grace period and interval are added to this.",
 )
-_stable_option = _make_seconds_option(
+stable_option = _make_seconds_option(
     "--stable",
     _DEFAULTS.stable,
     "How long the new instances must keep running before the deployment counts as successful.",
@@ -85,5 +85,5 @@ def deployment_options(function: Function) -> Function:
 
 def release_options(function: Function) -> Function:
     """Add `deployment_options`, --patience and --stable. The last two decide when a release has failed or succeeded."""
-    decorated: Function = _patience_option(_stable_option(deployment_options(function)))
+    decorated: Function = _patience_option(stable_option(deployment_options(function)))
     return decorated

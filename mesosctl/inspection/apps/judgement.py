@@ -62,6 +62,8 @@ class FailureDetector:
     already been told of those URLs, so they do not fail the release.
 
     `awaited_ports` is a function. Given an app, it returns the ports that must accept connections but are still closed.
+
+    With `only_crashes`, no other symptom fails the release, however long it lasts.
     """
 
     def __init__(
@@ -71,12 +73,14 @@ class FailureDetector:
         *,
         apps_with_unserved_urls: Collection[str] = (),
         awaited_ports: Callable[[AppState], Sequence[AppPort]] = lambda app: (),
+        only_crashes: bool = False,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._definitions = definitions
         self._patience = patience
         self._known_unserved = apps_with_unserved_urls
         self._awaited_ports = awaited_ports
+        self._only_crashes = only_crashes
         self._observer = _SymptomObserver(definitions, clock)
 
     def check(self, snapshot: Snapshot) -> dict[str, float]:
@@ -99,6 +103,8 @@ class FailureDetector:
             if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
+            if self._only_crashes:
+                symptoms = tuple(symptom for symptom in symptoms if symptom.kind == SymptomKind.CRASHES)
 
             # Use the longest grace period of the app's health checks. `since` excludes failures from before the
             # deployment.

@@ -70,6 +70,11 @@ class Snapshot:
         instances = (instance for app in self.apps.values() for instance in app.instances)
         return {task for instance in instances if not instance.outdated for task in instance.tasks}
 
+    @property
+    def uptime(self) -> float:
+        """For how many seconds the youngest instance has run at least, or infinity if there is no instance."""
+        return min((instance.uptime for app in self.apps.values() for instance in app.instances), default=math.inf)
+
     def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
 
@@ -141,6 +146,10 @@ class WaitGoal:
     """If true, wait until the apps no longer exist."""
     stable_seconds: float = 0.0
     """If not 0, wait until the same tasks have stayed ready for this many seconds, without a crash."""
+    counts_uptime: bool = False
+    """Whether the time for which the tasks ran before the wait began counts towards `stable_seconds`."""
+    is_patient: bool = False
+    """Whether to wait until the timeout for apps that are unready after their deployments have finished."""
     killed_tasks: Collection[str] = ()
     """Task ids. Wait until all these tasks have been replaced."""
     list_unserved_urls: Callable[[AppState], Sequence[AppUrl]] = field(default=lambda app: ())
@@ -199,10 +208,15 @@ def watch_deployments(
         unready_seconds = unready_stopwatch.measure(True if has_ended and not is_ready else None)
         is_late = clock() >= deadline
 
+        if goal.counts_uptime:
+            ready_seconds = max(ready_seconds, snapshot.uptime)
+        # Old instances remain after a deployment only if it was cancelled without a rollback. They will not go away.
+        may_recover = goal.is_patient and not any(app.outdated for app in snapshot.apps.values())
+
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
         if is_ready and _meets_rest_of_goal(snapshot, goal, is_steady=is_late or ready_seconds >= goal.stable_seconds):
             return
-        if deployments and unready_seconds > UNREADY_GRACE_SECONDS:
+        if deployments and unready_seconds > UNREADY_GRACE_SECONDS and not may_recover:
             raise DeploymentError(
                 f"{_describe_deployments(deployments)} has ended, but {_describe_shortfall(snapshot, ids, goal)}"
             )

@@ -7,11 +7,16 @@ from dataclasses import dataclass
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import Instance
+from mesosctl.errors import MesosctlError
+from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
+from mesosctl.inspection.apps.waiting import DeploymentReplaced
 from mesosctl.operations.apps.base import MarathonOperation
-from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.events import AppEvent, AppsOutcome, DeploymentSent, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.single_instance import warn_of_second_copy
@@ -68,7 +73,9 @@ def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
 
 @dataclass(frozen=True, kw_only=True)
 class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
-    """Waits until apps and pods are ready, and changes nothing."""
+    """Waits until apps and pods are ready, and changes nothing. It fails if they keep crashing, or if one of their
+    deployments is cancelled.
+    """
 
     names: Sequence[str]
     options: WaitOptions
@@ -82,5 +89,25 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         ids = [change.id for change in plan.changes]
         tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=ids)
-        tracker.follow(ids, None, f"wait for {', '.join(ids)}", Reached.READY)
+        running = _find_deployments(connection.marathon, ids, emit)
+
+        try:
+            tracker.await_others_release(ids, running, f"wait for {', '.join(ids)}")
+        except DeploymentReplaced as error:
+            fix = f"see: {connection.format_command(f'history {ids[0]}')}"
+            raise MesosctlError(f"the release was cancelled: {error.what}", fix=fix) from None
+        except ReleaseFailed as error:
+            undo = f"{'cancel' if tracker.last.apps[error.id].deployments else 'rollback'} {error.id}"
+            advice = f"nothing was rolled back; to undo the last change, run: {connection.format_command(undo)}"
+            raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, advice)))) from None
+
+        tracker.report(ids, Reached.READY)
         return tracker.conclude()
+
+
+def _find_deployments(marathon: MarathonClient, ids: Sequence[str], emit: EmitAppEvent) -> list[Deployment]:
+    """Return the deployments that are changing these apps and pods, and emit each one for the command's result."""
+    running = deployments.list_in_progress(marathon, ids)
+    for deployment in running:
+        emit(DeploymentSent(deployment=deployment.id, ids=tuple(id for id in ids if id in deployment.affected)))
+    return [Deployment(deployment.id, deployment.version) for deployment in running]

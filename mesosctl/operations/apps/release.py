@@ -1,7 +1,7 @@
 """Carries out a release: deploys changed apps, pods and groups, waits until they work, and rolls back if they do not.
 
-`app apply` and `app run` use this module. The changes in a `ReleasePlan` are sent in batches, called "waves", so that
-an app starts only after its dependencies are ready. `ReleaseRequests` makes the requests to Marathon, and
+`app apply`, `run` and `update` use this module. The changes in a `ReleasePlan` are sent in batches, called "waves", so
+that an app starts only after its dependencies are ready. `ReleaseRequests` makes the requests to Marathon, and
 `DeploymentTracker` follows the deployments and decides whether they have failed.
 
 The tracker raises DeploymentError for any failure, including a timeout. It raises the subclass ReleaseFailed if one
@@ -15,6 +15,7 @@ from contextlib import contextmanager
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
@@ -149,6 +150,14 @@ class AppsRelease:
             fix = f"this run did not change it, so nothing was rolled back; see: {history}"
             raise MesosctlError(error.what, fix=f"{error.fix}\n  {fix}" if error.known_cause else fix) from None
         self.tracker.report(list(awaited_apps), target_state)
+
+    def roll_back_deployment(self, deployment: Deployment, cause: DeploymentError) -> MesosctlError:
+        """Roll back a failed deployment of the plan's changes, and return the error that ends the command.
+
+        This is for a caller that has sent the changes in its own way, instead of calling `deploy`.
+        """
+        self._requests.sent.append((deployment, self._plan.released))
+        return self._roll_back(cause)
 
     @contextmanager
     def _roll_back_on_refusal(self) -> Iterator[None]:

@@ -198,16 +198,33 @@ class DeploymentTracker:
             apps_with_unserved_urls=self._apps_with_unserved_urls,
             awaited_ports=self.ports.list_awaited_ports,
         )
+        # The goal calls these two functions at each poll.
+        goal = WaitGoal(
+            stable_seconds=stable_seconds,
+            list_unserved_urls=failure_detector.list_blocking_urls,
+            awaited_ports=self.ports.list_awaited_ports,
+        )
+        self._judge(list(definitions), deployments, title, goal, failure_detector)
+
+    def await_others_release(self, ids: Sequence[str], deployments: Sequence[Deployment], title: str) -> None:
+        """Wait until these apps and pods are ready and stable, after `deployments` that another command has started.
+
+        Only crashes and a cancellation end the wait before the timeout. Raises DeploymentError.
+        """
+        goal = WaitGoal(stable_seconds=self.options.stable, counts_uptime=True, is_patient=True)
+        self._judge(ids, deployments, title, goal, FailureDetector({}, self.options.patience, only_crashes=True))
+
+    def _judge(
+        self,
+        ids: Sequence[str],
+        deployments: Sequence[Deployment],
+        title: str,
+        goal: WaitGoal,
+        failure_detector: FailureDetector,
+    ) -> None:
+        """Watch a release until it reaches `goal`. If it fails, emit the reason and raise DeploymentError."""
         try:
-            # The goal calls these two functions at each poll.
-            goal = WaitGoal(
-                stable_seconds=stable_seconds,
-                list_unserved_urls=failure_detector.list_blocking_urls,
-                awaited_ports=self.ports.list_awaited_ports,
-            )
-            self.watch(
-                list(definitions), deployments, title, goal, failure_detector=failure_detector, finds_causes=True
-            )
+            self.watch(ids, deployments, title, goal, failure_detector=failure_detector, finds_causes=True)
         except DeploymentReplaced:
             # Someone else's deployment has replaced ours, so there is no failure to explain.
             raise

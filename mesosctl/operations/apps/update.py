@@ -17,10 +17,14 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
-from mesosctl.operations.apps.admission import list_data_risks, list_known_unserved, list_lost_fields, make_change
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced
+from mesosctl.operations.apps.admission import list_data_risks, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
+from mesosctl.operations.apps.release import AppsRelease
+from mesosctl.operations.apps.release_plan import ReleasePlan
+from mesosctl.operations.apps.secret_undo import SecretUndo
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.support.frozen import frozen
@@ -46,6 +50,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
     """Whether the file replaces the whole definition (`--replace`), instead of changing only the fields that it has."""
     file_variables: Variables = field(default_factory=dict)
     options: WaitOptions
+    rolls_back: bool = False
     force: bool = False
     accepted: Sequence[str] = ()
     """The codes given to `--accept`.
@@ -85,19 +90,24 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         return plan
 
     def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
-        """Send the change, and wait until the app or pod works. A change that fails is not rolled back."""
+        """Send the change, and wait until the app or pod works. If it fails, roll it back if `rolls_back` is set."""
         (change,) = plan.changes
-        # The tracker waits for the deployment, and prints a final report. These arguments make the report repeat some
-        # of the dry run's warnings, and say which problems the user has already accepted.
-        tracker = DeploymentTracker(
-            connection,
-            emit,
-            self.options,
-            apps_with_unserved_urls=list_known_unserved(plan.verdict),
-            zero_instance_apps=[change.id] if change.wants_zero_instances else [],
-            lost_fields=list_lost_fields(plan.verdict, plan.accepted),
-            risks=list_data_risks(plan.verdict),
+        definition = change.after if plan.replaces_definition else {**change.before, **change.after}
+        # A change that changes nothing may still fail, if the app was broken before. There is nothing to undo then.
+        rolls_back = self.rolls_back and plan.pending
+        release_plan = ReleasePlan(
+            changes=(replace(change, after=definition),),
+            verdict=plan.verdict,
+            accepted=plan.accepted,
+            secret_undo=SecretUndo.plan(
+                connection.marathon, [change.id] if rolls_back and definition.get("secrets") else []
+            ),
         )
+        title = f"update {change.id}"
+        release = AppsRelease(
+            release_plan, connection, emit, self.options, title=title, force=self.force, rolls_back=rolls_back
+        )
+        tracker = release.tracker
 
         # Note which ports are open now, because they must be open after the update too.
         tracker.ports.record_open_ports([change.id])
@@ -110,13 +120,16 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             check=self.options.startup_check,
         )
 
-        definition = change.after if plan.replaces_definition else {**change.before, **change.after}
         changes_more_than_count = bool(set(change.fields) - {"instances", "scaling"})
         starts_new_code = changes_more_than_count and specs.instances_of(definition) > 0
         try:
-            title = f"update {change.id}"
             tracker.follow_release(definition, deployment, title, Reached.DEPLOYED, starts_new_code=starts_new_code)
-        except ReleaseFailed as error:
+        except DeploymentError as error:
+            # If another deployment has replaced ours, a rollback would undo someone else's change.
+            if rolls_back and not isinstance(error, DeploymentReplaced):
+                raise release.roll_back_deployment(deployment, error) from None
+            if not isinstance(error, ReleaseFailed):
+                raise
             undo = f"the change stays in place; to undo it, run: {connection.format_command(f'rollback {change.id}')}"
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, undo)))) from None
         return tracker.conclude()
