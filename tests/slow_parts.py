@@ -42,6 +42,7 @@ FEATURES = {
         "integration/test_acme",
         "integration/test_cli_release",
         "integration/test_ingress",
+        "integration/test_startup_check",
     ),
     "names": ("cluster/test_names", "cluster/test_network_managers", "integration/test_name*"),
     "traffic": ("cluster/test_traffic",),

@@ -153,6 +153,35 @@ def test_a_drain_without_room_kills_nothing_and_can_be_continued(operator):
     assert A1 not in operator.running().values()
 
 
+@pytest.mark.slow
+def test_an_app_without_checks_stays_until_its_replacement_listens_also_after_a_failover(operator):
+    marathon, may_listen = operator.marathon, operator.site.folder / "may-listen"
+    may_listen.touch()
+    serve = f"until [ -e {may_listen} ]; do sleep 0.1; done; exec {sys.executable} -S -m http.server $PORT0"
+    operator.only_on_a1(sleeper("web", cmd=serve, mem=64))
+    marathon.until(lambda: marathon.get("/v2/overview/ports?id=/web").json["ports"][0]["state"] == "open")
+    (old,) = operator.running()
+    may_listen.unlink()
+
+    def is_waiting_for_port():
+        diagnoses = marathon.get("/v2/diagnoses?id=/web").json.get("diagnoses", ())
+        return any("refuses connections" in each.get("deploying", {}).get("reason", "") for each in diagnoses)
+
+    with ThreadPoolExecutor() as pool:
+        drain = pool.submit(operator, "drain a1 -y", ExitCode.FAILED)
+        marathon.until(is_waiting_for_port)
+        marathon.kill()
+        marathon.start("--disable_ha")
+        marathon.until(is_waiting_for_port)
+        assert "the replacement of /web is not served" in drain.result()["error"]["message"]
+    assert old in operator.running()
+
+    may_listen.touch()
+    operator("drain a1 -y")
+    assert old not in operator.running()
+    assert operator.instances() == {"/web": 1}
+
+
 def test_a_cluster_without_marathon(operator):
     operator.write("zookeeper", "master")
     scheduler = Scheduler(operator.site.masters[0], name="batch")

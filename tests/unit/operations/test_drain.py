@@ -204,7 +204,7 @@ def test_a_replacement_is_ready_once_all_its_checks_pass(results, readiness, rea
 def test_undrain_scales_back_unless_somebody_has_scaled_the_app_since(note, now, scaled, tmp_path):
     (tmp_path / "drain-h3.json").write_text(f'{{"/web": {note}, "/gone": {note}}}')
     calls, client = [], marathon(app("h2", instances=now))
-    client.update = lambda id, fields, force: calls.append(fields["instances"])
+    client.update = lambda id, fields, force, check: calls.append(fields["instances"])
     drain = Drain(SimpleNamespace(find=lambda host: None), client, cluster(tmp_path), H3, 5)
     drain.undo()
     assert calls == scaled
@@ -285,7 +285,7 @@ def test_the_agent_of_a_lost_host_is_found_wherever_the_master_has_it(slaves, un
 
 
 def test_an_undrain_that_a_deployment_blocks_says_how_to_end_that(tmp_path):
-    def refuse(id, change, force):
+    def refuse(id, change, force, check):
         raise Locked("an earlier deployment is still in progress")
 
     scaled_up = marathon(app("h3 h4"))
