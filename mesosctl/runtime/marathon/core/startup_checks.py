@@ -30,7 +30,7 @@ from mesosctl.shared.marathon_model.names import port_field
 
 _SILENCE_SECONDS = 4.0
 """How long to wait for an answer from the port of an old instance. This allows for a second probe."""
-_REVIEW_SECONDS = 4.0
+_RECHECK_SECONDS = 4.0
 """The longest pause between two reviews. `PortChecks` stops probing a port that nobody asks about."""
 _WARNING_SECONDS = 600.0
 """How long the warning about unanswered probes is shown."""
@@ -105,7 +105,7 @@ class StartupChecks:
         if not check.is_surveying:
             self._probe_replacements(check, replacements)
 
-        pause = _REVIEW_SECONDS
+        pause = _RECHECK_SECONDS
         if replacements and desired.startup_check and not check.is_stable:
             # A task may have ended while no status updates could arrive, so that time does not count.
             uptime = min(max(map(self._measure_uptime, replacements)), seconds_connected)
