@@ -230,3 +230,36 @@ class TestFollow:
         pending = [scene("pending")] * int(2 * UNREADY_GRACE_SECONDS / POLL_SECONDS)
         assert len(list(followed(Script(*pending, scene("served"))))) == len(pending) + 1
         assert len(list(followed(Script(scene("unknown"))))) == 1
+
+
+class TestSomebodyElsesRelease:
+    """The goal of `app wait`."""
+
+    GOAL = WaitGoal(stable_seconds=5, counts_uptime=True, is_patient=True)
+
+    def follow(self, *scenes: tuple[list[str], Json]) -> list[Snapshot]:
+        clock, script = Clock(), Script(*scenes)
+        return list(
+            watch_deployments(script, ["/web"], [DEPLOYMENT], self.GOAL, timeout=60, clock=clock, sleep=clock.sleep)
+        )  # type: ignore[arg-type]
+
+    @pytest.mark.parametrize(("started", "polls"), [("2020-01-01T00:00:00.000Z", 1), ("2999-01-01T00:00:00.000Z", 11)])
+    def test_only_a_young_instance_is_watched(self, started: str, polls: int) -> None:
+        assert len(self.follow(([], app(task() | {"startedAt": started})))) == polls
+
+    def test_an_unready_app_gets_the_whole_timeout(self) -> None:
+        with pytest.raises(DeploymentError, match="timed out after 60 s"):
+            self.follow(([], app()))
+
+    def test_a_cancellation_without_a_rollback_fails(self) -> None:
+        with pytest.raises(DeploymentError, match="d-1 has ended, but /web has 0 of 1 running, 1 old"):
+            self.follow((["d-1"], app(task(version=EARLIER))), ([], app(task(version=EARLIER))))
+
+
+def test_the_stable_time_is_not_waited_for_twice() -> None:
+    checked = diagnosis("deploying", deploying={"waitsFor": "stable"})
+    overlap = (["d-1"], app(task(version=EARLIER), task(number=2), diagnosis=checked))
+    script, clock = Script(*[overlap] * 10, ([], app(task(number=2)))), Clock()
+    goal = WaitGoal(stable_seconds=5)
+    snapshots = watch_deployments(script, ["/web"], [DEPLOYMENT], goal, timeout=60, clock=clock, sleep=clock.sleep)  # type: ignore[arg-type]
+    assert len(list(snapshots)) == 11

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import msgspec
 import pytest
+from aiohttp.test_utils import make_mocked_request
 
+from mesosctl.runtime.marathon.api.context import read_startup_check
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS
 from mesosctl.runtime.marathon.core.structs import Goal, Snapshot
 from mesosctl.runtime.marathon.store.records import StoredDeployment, decode_value, encode_value, to_stored_deployment
 from mesosctl.runtime.protocol.tasks import TaskState
-from mesosctl.shared.marathon_model import put, update_app
+from mesosctl.shared.marathon_model import ValidationError, put, update_app
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, StartupCheck, find_release_failure
 from tests.unit.marathon_core import World
 
@@ -263,3 +265,17 @@ def test_the_check_is_stored_as_one_more_optional_field():
     stored = encode_value(to_stored_deployment(deployment))
     assert decode_value(stored, StoredDeployment).startup_check == StartupCheck(stable_seconds=7)
     assert set(msgspec.json.decode(stored)) == {"version", "original", "target", "steps", "startupCheck"}
+
+
+@pytest.mark.parametrize(
+    ("query", "check"),
+    [("", None), ("?stableSeconds=0.5", StartupCheck(0.5)), ("?stableSeconds=0&move=true", StartupCheck(0, True))],
+)
+def test_only_a_request_that_asks_for_the_check_gets_it(query, check):
+    assert read_startup_check(make_mocked_request("PUT", f"/v2/apps/web{query}")) == check
+
+
+@pytest.mark.parametrize("seconds", ["", "soon", "-1", "nan", "inf", "86401"])
+def test_a_bad_stable_time_is_refused(seconds):
+    with pytest.raises(ValidationError):
+        read_startup_check(make_mocked_request("PUT", f"/v2/apps/web?stableSeconds={seconds}"))
