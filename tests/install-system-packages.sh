@@ -2,7 +2,7 @@
 # Installs what local hosts and the tests need from the distribution: the one place that names it. Arguments are packages
 # that only some tests need.
 set -eu
-needed="python3 python3-venv pipx docker.io mmdebstrap iptables openssh-server openssh-client socat tinyproxy-bin squid-openssl cntlm libpam-oath shellcheck strace gawk git wget curl haproxy unbound busybox iproute2 dehydrated pebble sudo maven libzookeeper-java default-jre-headless gcc libc6-dev python3-dev tcsh fish ruby $*"
+needed="python3 python3-venv pipx docker.io mmdebstrap iptables nftables openssh-server openssh-client socat tinyproxy-bin squid-openssl cntlm libpam-oath shellcheck strace gawk git wget curl haproxy unbound busybox iproute2 dehydrated pebble sudo maven libzookeeper-java default-jre-headless gcc libc6-dev python3-dev tcsh fish ruby $*"
 
 if [ "$(id -u)" != 0 ]; then
 	echo "local hosts need root: run this as root, or with sudo" >&2

@@ -150,7 +150,7 @@ def _build_facts_program(
         "ports": " ".join(f"{port.number}:{port.program}" for port in ports.list_listening_ports(cluster, host)),
         "mesos_launcher": LAUNCHER,
         "mesos_conf": configuration_directory(cluster),
-        **firewall_rules.build_fact_variables(cluster),
+        **firewall_rules.build_fact_variables(cluster, host),
     }
     for topic in TOPICS.values():
         settings |= topic.variables(cluster, host)

@@ -11,6 +11,7 @@ from dataclasses import field
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.network import Interface, parse_interface
 from mesosctl.support.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
@@ -58,8 +59,8 @@ class Zone(NamedTuple):
 class FirewallFacts:
     """The state of a host's firewalls.
 
-    `added` is always collected. The other fields are collected only if mesosctl manages the firewall, or for `mesosctl
-    check`.
+    `added` and `has_task_port_rules` are always collected. The other fields are collected only if mesosctl manages the
+    firewall, or for `mesosctl check`.
     """
 
     added: tuple[FirewallRule, ...] = ()
@@ -79,6 +80,10 @@ class FirewallFacts:
     """A pair (service, TCP port or range) for each port of the zones' services. Collected only for `mesosctl check`."""
     devices: Mapping[str, str] = field(default_factory=dict)
     """The network interface of each of the host's addresses."""
+    interfaces: tuple[Interface, ...] = ()
+    """All of the host's addresses. Collected on agents whose task ports may be private, and for `mesosctl check`."""
+    has_task_port_rules: bool = False
+    """Whether the host has the file with the rules for private task ports."""
     firewalld_error: str = ""
     """The error if firewalld is running but could not be queried."""
     ufw: bool = False
@@ -117,6 +122,8 @@ def read(answer: PrintedValues) -> FirewallFacts:
         default_zone=answer.first("firewalld_default") or "public",
         service_ports=tuple(answer.pairs("firewalld_service")),
         devices=dict(answer.pairs("device")),
+        interfaces=tuple(map(parse_interface, answer.all("interface"))),
+        has_task_port_rules=bool(answer.first("task_port_rules")),
         firewalld_error=answer.first("firewalld_error"),
         ufw=bool(answer.first("ufw")),
         ufw_ipv6=bool(answer.first("ufw_ipv6")),

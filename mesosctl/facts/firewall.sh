@@ -1,8 +1,17 @@
 # Facts about firewalld, ufw and plain rules; read by firewall.py. See host.sh for tell and note.
-# The head of the program sets firewall (1: mesosctl manages it).
+# The head of the program sets firewall (1: mesosctl manages it) and may_filter (1: the task ports may be private).
 report_devices() { ip -o address show 2>/dev/null | sed "s/^[0-9]*: \([^ ]*\) *[^ ]* \([^ \/]*\).*/$n device \2 \1/"; }
 if [ -f "$S/firewall" ]; then
 	while read -r _line; do note firewall_added "$_line"; done <"$S/firewall"
+fi
+[ ! -f /etc/mesos-task-ports.nft ] || note task_port_rules 1
+if [ "$may_filter" = 1 ] || [ "$deep" = 1 ]; then
+	if locate ip; then
+		ip -o address show 2>/dev/null | while read -r _ _name _ _address _; do tell interface "$_address $_name"; done
+	else
+		# A minimal system gets `ip` only later in the run.
+		for _address in $(hostname -I 2>/dev/null); do note interface "$_address"; done
+	fi
 fi
 if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 	# systemd has these only while the unit runs

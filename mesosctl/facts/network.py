@@ -188,7 +188,7 @@ def read(answer: PrintedValues) -> NetworkFacts:
 
     return NetworkFacts(
         machine=answer.first("machine"),
-        interfaces=tuple(map(_parse_interface, answer.all("address"))),
+        interfaces=tuple(map(parse_interface, answer.all("address"))),
         login_address=answer.first("login_address"),
         lookups=_parse_lookups(answer.first("looked_up").split(), answer.first("answers").split()),
         routes=tuple(_parse_routes(answer.all("route"))),
@@ -203,7 +203,7 @@ def read(answer: PrintedValues) -> NetworkFacts:
     )
 
 
-def _parse_interface(line: str) -> Interface:
+def parse_interface(line: str) -> Interface:
     """Parse a line of the form `ADDRESS[/LENGTH] [DEVICE]`."""
     network, _, device = line.strip().partition(" ")
     ip, _, length = network.partition("/")

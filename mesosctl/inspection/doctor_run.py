@@ -44,6 +44,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.support.background import run_in_background
 from mesosctl.tasks.common import agent_hostname
+from mesosctl.tasks.mesos.agent import find_memory_warnings
 from mesosctl.tasks.safety_checks import authority, identity, state_folder
 
 
@@ -176,6 +177,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = largest_volumes.add_to_problems(causes, volume_lines)
     warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += lost_volume_warnings.result()
+    warnings += find_memory_warnings(status.hosts)
     warnings += proxy_causes.find_warnings(run.facts)
     warnings += docker_restarts.find_warnings(run.facts, status.troubled_apps)
     if why_proxy_untested:

@@ -33,6 +33,7 @@ from mesosctl.model.cluster import FIRST_EDITION, LATEST_EDITION
 from mesosctl.model.distribution import Capability
 from mesosctl.model.learned import describe_role_setting
 from mesosctl.model.origins import LeftOut
+from mesosctl.model.state import ClusterState
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
@@ -162,6 +163,8 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
     3: (
         Default("tasks.pull_latest", True, (_require_capability(Capability.TASK_LIMITS),)),
         Default("tasks.volume_grace_period", "60secs", (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.reserve_server_memory", True, (_require_capability(Capability.TASK_LIMITS),)),
+        Default("task_ports.private", True),
     ),
 }
 """What each edition adds to the previous edition. When you add an edition, also raise `LATEST_EDITION`."""
@@ -212,6 +215,19 @@ def apply_edition(cluster: AnyCluster, number: int) -> AnyCluster:
 def preview_latest_edition(cluster: AnyCluster) -> AnyCluster:
     """Return the cluster as it would be if its inventory selected the latest edition. It may have no edition now."""
     return apply_edition(cluster if cluster.defaults else _with_defaults(cluster, EDITIONS[FIRST]), LATEST)
+
+
+def assume_first_bootstrap(cluster: AnyCluster) -> AnyCluster:
+    """Return the cluster with the latest edition, if nothing on this machine suggests that it has been set up.
+
+    This is for commands that contact no host. The first `bootstrap` writes a name into the inventory, so an inventory
+    that has a name may belong to a colleague's running cluster.
+    """
+    state = ClusterState(cluster.state_dir)
+    has_local_state = any(path.exists() for path in (state.record, state.members, state.secrets, state.imported))
+    if cluster.origins.takes_edition_from_hosts and cluster.origins.is_unnamed and not has_local_state:
+        return apply_edition(cluster, LATEST)
+    return cluster
 
 
 def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyCluster:

@@ -43,6 +43,7 @@ from mesosctl.model.ssh import Keys
 from mesosctl.model.ssh_keys import SshKeySettings
 from mesosctl.model.system import FirewallMode, Java, Limits, SelinuxMode, Time
 from mesosctl.model.task_limits import TaskLimits
+from mesosctl.model.task_ports import TaskPorts
 from mesosctl.model.users import Users
 from mesosctl.model.vault import METRICS, NAMES, Vault, agent_principal
 from mesosctl.model.zookeeper import Zookeeper
@@ -146,7 +147,11 @@ class DeclaredCluster:
     firewall: FirewallMode = setting(
         FirewallMode.UNMANAGED,
         one_of(*FirewallMode),
-        "`managed` opens the cluster's ports where firewalld or ufw is active. It never enables a firewall.",
+        "`managed` opens the cluster's ports where firewalld or ufw is active, but never enables them. It also "
+        "allows the rules for `task_ports.private`.",
+    )
+    task_ports: TaskPorts = setting(
+        TaskPorts(), Section(TaskPorts), "Who may connect to the ports that the agents offer to tasks."
     )
     hosts_file: bool = setting(True, BOOLEAN, "Write the names of all hosts into /etc/hosts.")
     unmanaged_files: tuple[str, ...] = setting(

@@ -61,3 +61,10 @@ class TaskLimits:
         "How long an app with a persistent volume may take to stop, unless it sets `taskKillGracePeriodSeconds`.",
         example="60secs",
     )
+    reserve_server_memory: bool | None = setting(
+        None,
+        BOOLEAN,
+        "An agent that shares its host with servers, such as ZooKeeper or a master, does not offer the memory that "
+        "they need. An amount of `mem` in the agent's `resources` wins.",
+        example="true",
+    )

@@ -46,6 +46,7 @@ OWNED_AGENT = {
     "master": "the role master",
     "port": "mesos.agent.port",
     "private_images": "hardening.private_images",
+    "reserved_memory": "tasks.reserve_server_memory",
     "resources": "mesos.agent.resources",
     "task_log_files": "tasks.log_files",
     "task_log_size": "tasks.log_size",

@@ -12,7 +12,7 @@ This package contains:
     further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
     further host settings    firewall/, network/, packages/, system/, proxy_overrides/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
-    data about the services  component.py, components.py, ports.py, status.py, sections/ (their inventory keys)
+    data about the services  component.py, components.py, ports.py, memory.py, status.py, sections/ (inventory keys)
     the wording of plans     purposes.py
     helpers                  common/, and optional_roles.py, which drops the roles that a host cannot run
 """
@@ -78,7 +78,10 @@ STAGES: tuple[Stage, ...] = (
     Stage(
         "packages",
         "Software",
-        ("balancers", "tools", "docker_repository", "docker", "java", "socat", "zookeeper_package", "mesos_package"),
+        (
+            *("balancers", "tools", "docker_repository", "docker", "java", "socat", "zookeeper_package"),
+            *("mesos_package", "task_ports"),
+        ),
     ),
     Stage(
         "configure",
@@ -130,6 +133,7 @@ MODULES = {
     "proxy": "proxy.tools",
     "socat": "proxy.socat",
     "ssh_keys": "ssh.keys",
+    "task_ports": "firewall.task_port_filter",
     "tools": "packages.tools",
     "zookeeper": "zookeeper.configuration",
     "zookeeper_package": "zookeeper.package",

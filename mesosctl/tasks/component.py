@@ -81,8 +81,6 @@ class Component:
     entries: Entries
     folders_in_use: Callable[[Facts], Folders] = lambda facts: Folders()
     """The folders that the host's current configuration uses. The inventory may declare different folders."""
-    memory_mb: Callable[[Cluster], int]
-    """How much memory the service needs."""
     log: Callable[[Cluster], str]
     """The path of its log file."""
     address: Callable[[Cluster, Host], str]

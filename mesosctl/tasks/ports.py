@@ -195,7 +195,7 @@ def list_listening_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]
         yield Port(number, "the node exporter", path=path, program="mesos-node-exporter", callers=_MONITORING)
 
 
-def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
+def list_task_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     """Yield the ranges of ports that a host's agent offers to tasks. Marathon's health checks connect to them."""
     if not host.has(Role.AGENT):
         return
@@ -212,7 +212,7 @@ def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
         yield Port(int(first), "the tasks", path=path, program="", callers=callers, for_users=True, last=int(last))
 
 
-def list_service_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
+def list_service_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     """Yield the ranges of "service ports": the ports on which this host's ingress accepts connections for apps."""
     if not host.has(Role.INGRESS):
         return

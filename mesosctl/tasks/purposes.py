@@ -81,6 +81,7 @@ PURPOSE_BY_COMPONENT = {
     "socat": _describe_installation("socat"),
     "zookeeper_package": _describe_installation("ZooKeeper"),
     "mesos_package": _describe_installation("Mesos and Marathon"),
+    "task_ports": _FIREWALL,
     "identity": Purpose(
         Topic.CLUSTER, "record which cluster the host belongs to", "delete the host's membership", brief=UNMENTIONED
     ),

@@ -2,9 +2,8 @@
 
 from pathlib import Path
 
-from mesosctl.inspection.check.host import SYSTEM_MEMORY_MB
 from mesosctl.inventory.load import read_bytes
-from mesosctl.tasks.components import list_components
+from mesosctl.tasks.memory import compute_needed_mb
 
 PAGE = Path(__file__).parents[2] / "docs/requirements.md"
 INVENTORY = b"""
@@ -21,5 +20,4 @@ ROWS = {"agent": "An agent", "server": "A server", "both": "A server that is als
 def test_the_table_of_memory_agrees_with_the_check():
     cluster = read_bytes(INVENTORY, Path("inventory.yaml")).cluster
     for name, row in ROWS.items():
-        services_mb = sum(component.memory_mb(cluster) for component in list_components(cluster.host(name)))
-        assert f"| {row} | {SYSTEM_MEMORY_MB + services_mb} MB |" in PAGE.read_text()
+        assert f"| {row} | {compute_needed_mb(cluster, cluster.host(name))} MB |" in PAGE.read_text()

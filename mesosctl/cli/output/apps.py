@@ -174,6 +174,8 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
         if report.port_mistake:
             warnings.append(f"note: {report.port_mistake}")
+        if report.address_note:
+            warnings.append(f"note: {report.address_note}")
         is_fine = report.works and not report.access.has_loss_warning
 
         if self.quiet:

@@ -24,6 +24,7 @@ from mesosctl.model.distribution import MesosPackages
 from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.docker import repository as docker
+from mesosctl.tasks.firewall import task_port_filter
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.mesos.python import RHEL_PACKAGES
 from mesosctl.tasks.packages import tools
@@ -167,6 +168,10 @@ def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequenc
     for host in cluster.hosts:
         for title, item in list_component_packages(cluster, host, facts):
             by_component.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
+
+    # Only the real hosts can tell whether an agent has a public address, and which edition a cluster has.
+    if cluster.with_role(Role.AGENT) and (cluster.task_ports.private or cluster.origins.takes_edition_from_hosts):
+        by_component[task_port_filter.TITLE] = {task_port_filter.PACKAGE: None}
 
     time_package, _ = TIME_SERVICES[facts.family]
     by_component["Time synchronisation"] = {time_package: None}

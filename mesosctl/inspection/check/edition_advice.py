@@ -10,8 +10,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import Extra
+from mesosctl.inspection.check import HostView
 from mesosctl.inspection.check.all_checks import check_volume_trash
+from mesosctl.inspection.check.clock import compute_median_offset
 from mesosctl.inspection.check.defaults import check_edition
+from mesosctl.inspection.check.memory import check_memory
 from mesosctl.inspection.check.security import check_security
 from mesosctl.inventory.editions import preview_latest_edition
 from mesosctl.model import Cluster
@@ -44,4 +48,10 @@ def fold_into_edition_advice(
 
 def _check_settings(cluster: Cluster, facts: Mapping[str, Facts]) -> set[tuple[str, str]]:
     """Return the id and the text of each result of the checks that an edition affects."""
-    return {(result.id, result.text) for result in (*check_security(cluster, facts), *check_volume_trash(cluster))}
+    results = [*check_security(cluster, facts), *check_volume_trash(cluster)]
+    checked = {name: host_facts for name, host_facts in facts.items() if Extra.PREREQUISITES.is_in(host_facts)}
+    median_clock = compute_median_offset(checked)
+    for host in cluster.hosts:
+        if host.name in checked:
+            results.append(check_memory(HostView(cluster, host, checked, median_clock)))
+    return {(result.id, result.text) for result in results}

@@ -9,18 +9,39 @@ from collections.abc import Iterator
 
 from mesosctl.inspection.check import HostView
 from mesosctl.inspection.check.packet_filter.ports import find_filtered_ports
+from mesosctl.model.cluster import LATEST_EDITION
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import ports
-from mesosctl.tasks.firewall import opening, rules
+from mesosctl.tasks.firewall import opening, rules, task_port_policy
 from mesosctl.tasks.firewall.exposure import ExposedPort, find_exposed_ports
 
 
 def check_firewall(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host. There is an OK result only if there is nothing else to report."""
-    results = [*_check_cluster_admitted(view), *_check_plain_rules(view)]
+    results = [*_check_cluster_admitted(view), *_check_plain_rules(view), *check_task_ports(view)]
     for exposure in find_exposed_ports(view.cluster, view.host, view.facts):
         results.append(_make_exposure_warning(view, exposure))
     yield from [result for result in results if result.severity is not Severity.OK] or results[:1]
+
+
+def check_task_ports(view: HostView) -> Iterator[Problem]:
+    """Warn if an agent has a public address and mesosctl does not filter its task ports, unless that was chosen."""
+    cluster, host, facts = view.cluster, view.host, view.facts
+    ranges = task_port_policy.list_private_ranges(cluster, host)
+    address = task_port_policy.find_public_address(host, facts)
+    obstacle = task_port_policy.describe_obstacle(cluster, facts)
+    is_filtered = cluster.task_ports.private and not obstacle
+    if not (ranges and address) or is_filtered or cluster.task_ports.private is False:
+        return
+
+    message = f"the task ports {task_port_policy.format_ranges(ranges)} may be open to everybody at {address}"
+    if cluster.task_ports.private:
+        fix = "block them in front of the host, because Docker bypasses ufw and firewalld; then set "
+        yield view.warning("firewall", f"{message}, because {obstacle}", fix + "`task_ports: {private: false}`")
+    else:
+        managed = "" if rules.is_managed(cluster) else " with `firewall: managed`,"
+        fix = f"set `task_ports: {{private: true}}`{managed} or `defaults: {LATEST_EDITION}`"
+        yield view.warning("firewall", message, fix)
 
 
 def _check_plain_rules(view: HostView) -> Iterator[Problem]:

@@ -15,10 +15,11 @@ from collections.abc import Iterator
 
 from mesosctl.engine.lock_holder import UNLOCK_ADVICE
 from mesosctl.inspection.check import HostView
+from mesosctl.inspection.check.memory import check_memory
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
-from mesosctl.tasks import components, selinux
+from mesosctl.tasks import selinux
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
@@ -27,8 +28,6 @@ from mesosctl.tasks.mesos.python import choose_python, find_python_warning, runs
 from mesosctl.tasks.packages import tools
 from mesosctl.tasks.system import java
 
-SYSTEM_MEMORY_MB = 256
-"""Memory that the system itself needs."""
 DISK_ERROR_BELOW_MB = 500
 """With less free space than this, packages cannot be installed, and services that store data soon fail."""
 DISK_WARNING_BELOW_MB = 2048
@@ -59,7 +58,7 @@ def check_host(view: HostView) -> Iterator[Problem]:
         _check_python,
         _check_java,
         _check_docker,
-        _check_memory,
+        check_memory,
         _check_disk,
         _check_selinux,
     ):
@@ -205,20 +204,6 @@ def _check_docker(view: HostView) -> Problem:
         "Docker is not installed and docker.source is none, but the agent is configured to run Docker containers",
         "install Docker, set docker.source, or remove docker from mesos.agent.containerizers",
     )
-
-
-def _check_memory(view: HostView) -> Problem:
-    needed_mb = SYSTEM_MEMORY_MB + sum(
-        component.memory_mb(view.cluster) for component in components.list_components(view.host)
-    )
-    total_mb = view.facts.memory_mb
-    if total_mb < needed_mb:
-        return view.warning(
-            "memory",
-            f"{total_mb} MB; the host's roles need about {needed_mb} MB",
-            "add memory, remove roles, or lower zookeeper.heap",
-        )
-    return view.ok("memory", f"{total_mb} MB; the host's roles need about {needed_mb} MB")
 
 
 def _check_disk(view: HostView) -> Problem:

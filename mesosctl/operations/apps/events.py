@@ -138,6 +138,8 @@ class AppReport:
     """Reasons why the app may not work, other than problems with its URLs."""
     port_mistake: Cause | None = None
     """Set if the app does not listen where its definition says."""
+    address_note: str = ""
+    """Who may connect to `addresses`, if they are public addresses with private task ports."""
 
     @property
     def stale_balancer_warnings(self) -> list[AppWarning]:

@@ -44,6 +44,7 @@ from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.frozen import frozen
 from mesosctl.support.snippets import format_snippet
+from mesosctl.tasks.firewall.task_port_policy import describe_public_endpoints
 
 
 @frozen(kw_only=True)
@@ -316,6 +317,7 @@ class DeploymentTracker:
                     reached=target_state,
                     state=app,
                     addresses=self._list_addresses(app),
+                    address_note=describe_public_endpoints(self.connection.cluster, self._list_addresses(app)),
                     access=replace(access, warnings=(*access.warnings, *self._list_data_risk_warnings(id))),
                     doubts=(*self._describe_doubts(app, port_mistake), *access.no_response_warnings),
                     port_mistake=port_mistake,

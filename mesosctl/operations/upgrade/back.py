@@ -187,6 +187,8 @@ def _warn_of_lost_settings(cluster: Cluster, missing_features: Collection[str]) 
         yield from _warn_of_ignored_keys(
             {"tasks.enforce_cpus": limits.enforce_cpus, "tasks.limit_swap": limits.limit_swap}
         )
+    if "server_memory" in missing_features:
+        yield from _warn_of_ignored_keys({"tasks.reserve_server_memory": cluster.tasks.reserve_server_memory})
     if "limits" in missing_features:
         yield from _warn_of_lost_protections(cluster)
 

@@ -86,9 +86,11 @@ IDS = (
     declare(
         IdKind.PREFLIGHT,
         "memory",
-        meaning="The host has enough memory for the services that the inventory gives it.",
+        meaning="The host has enough memory for the services that the inventory gives it, and its agent "
+        "does not offer that memory to tasks.",
         consequence="When memory runs out, the kernel kills processes, and may choose ZooKeeper or a master.",
-        advice="Add memory, move some roles to other hosts, or lower `zookeeper.heap`.",
+        advice="Add memory, move some roles to other hosts, or lower `zookeeper.heap`. If the agent offers too much, "
+        "[let it offer less](../requirements.md#how-much-of-a-host-can-my-apps-use).",
     ),
     declare(
         IdKind.PREFLIGHT,
@@ -203,7 +205,8 @@ IDS = (
         IdKind.PREFLIGHT,
         "firewall",
         meaning="If firewalld or ufw is active, it has the cluster's rules, or `bootstrap` will add them. "
-        "No plain iptables or nftables rule blocks a port that the host needs.",
+        "No plain iptables or nftables rule blocks a port that the host needs. An agent with a public address has "
+        "[private task ports](../networks.md#who-can-reach-the-ports-of-apps).",
         consequence="Closed ports keep the services from reaching each other. Ports that are open to everybody expose "
         "internal services.",
         advice="For firewalld or ufw, add `firewall: managed` to the inventory and run `mesosctl bootstrap`. "

@@ -100,7 +100,8 @@ IDS = (
         IdKind.CAUSE,
         "agent-too-small",
         meaning="An agent has less of a resource, such as memory, than its tasks and volumes have reserved, usually "
-        "because the machine was made smaller. The tasks keep running, but new ones get none of that resource.",
+        "because the machine was made smaller, or the agent now keeps memory for servers. The tasks keep running, "
+        "but new ones get none of that resource.",
         advice="Give the machine its former size, or move tasks away with `mesosctl drain HOST` and then run "
         "`mesosctl undrain HOST`.",
     ),

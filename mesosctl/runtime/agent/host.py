@@ -12,22 +12,24 @@ import shutil
 
 from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.offered_memory import compute_offered_mb
 
 _MB = 2**20
-_SYSTEM_MEMORY_MB = 1024
 _SYSTEM_DISK_MB = 5 * 1024
 _DEFAULT_PORTS = "[31000-32000]"
 
 
-def detect_resources(flag: str | None, work_dir: str) -> Resources:
+def detect_resources(flag: str | None, work_dir: str, *, reserved_memory: int | None = None) -> Resources:
     """Return the resources in `flag`, the value of `--resources`, plus defaults for the resources that are left out.
+
+    `reserved_memory` is the value of that flag, in bytes.
 
     Raises ResourcesError if the flag is invalid, and OSError if `work_dir` does not exist.
     """
     named = Resources.parse(flag or "")
     detected = {
         "cpus": str(os.cpu_count() or 1),
-        "mem": str(_detect_memory_mb()),
+        "mem": str(compute_offered_mb(_detect_memory_mb(), (reserved_memory or 0) // _MB)),
         "disk": str(_subtract_system_share(shutil.disk_usage(work_dir).total // _MB, _SYSTEM_DISK_MB)),
         "ports": _DEFAULT_PORTS,
     }
@@ -36,7 +38,7 @@ def detect_resources(flag: str | None, work_dir: str) -> Resources:
 
 
 def _detect_memory_mb() -> int:
-    return _subtract_system_share(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _SYSTEM_MEMORY_MB)
+    return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB
 
 
 def _subtract_system_share(total: int, system_share: int) -> int:

@@ -91,10 +91,11 @@ async def run(flags: AgentFlags) -> None:
     # Read the flags and the environment.
     address = flags.address()
     Path(flags.work_dir).mkdir(parents=True, exist_ok=True)
+    resources = host.detect_resources(flags.resources, flags.work_dir, reserved_memory=flags.reserved_memory)
     info = AgentInfo(
         hostname=address.hostname,
         port=address.port,
-        resources=host.detect_resources(flags.resources, flags.work_dir).to_messages(),
+        resources=resources.to_messages(),
         attributes=host.parse_attributes(flags.attributes),
         domain=flags.domain,
     )

@@ -164,6 +164,9 @@ class AgentFlags(MesosFlags):
     registration_backoff_factor: float = flag(
         DURATION, "1secs", "Longest wait before the first attempt to register; doubled with every attempt, up to 1mins."
     )
+    reserved_memory: int | None = optional(
+        SIZE, "Memory to keep from tasks if --resources has no mem. It does not reduce the offer below 512MB."
+    )
     resources: str | None = optional(
         TEXT, "Resources of this agent, as name(role):value;name:value or JSON. Anything not given is detected."
     )

@@ -245,7 +245,6 @@ COMPONENT = Component(
     folders=lambda cluster, host: Folders(data=(cluster.settings(Ingress).data_dir,)),
     # The files that the ingress creates in its data folder.
     entries=Entries(data=service.DATA_ENTRIES),
-    memory_mb=lambda cluster: 128,
     log=lambda cluster: "/dev/null",  # the journal has everything
     address=build_url,
     describe_rollback_loss=_describe_rollback_loss,

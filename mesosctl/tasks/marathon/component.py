@@ -271,7 +271,6 @@ COMPONENT = Component(
     folders=lambda cluster, host: Folders(logs=(cluster.mesos.log_dir,)),
     # Patterns for the files that Marathon creates in those folders.
     entries=Entries(logs=LOG_ENTRIES),
-    memory_mb=lambda cluster: 768,
     log=configuration.log_file,
     address=service.build_url,
     describe_open_access=_describe_open_access,

@@ -10,7 +10,7 @@ parser.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
@@ -22,6 +22,7 @@ from mesosctl.resources.types import Command, Resource
 from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import MAX_LISTED_NAMES, printable
+from mesosctl.tasks import memory
 from mesosctl.tasks.common import runtime_programs, set_aside
 from mesosctl.tasks.common.local_http import pack_output
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -29,7 +30,7 @@ from mesosctl.tasks.docker import containers
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.directories import AGENT_ENTRIES, LOG_ENTRIES
 from mesosctl.tasks.mesos.flags import agent_flags
-from mesosctl.tasks.status import Probe, RoleState
+from mesosctl.tasks.status import HostStatus, Probe, RoleState
 from mesosctl.templates.filters import sh
 
 TITLE = "Agents"
@@ -69,6 +70,14 @@ class AgentState:
     """Whether the agent accepts Docker tasks while the host's Docker engine is enabled but not running."""
     stray_containers: tuple[str, ...] = ()
     """The agent's Docker containers that keep running although their tasks have ended."""
+    reserves_memory: bool = False
+    """Whether the agent keeps memory for the servers on its host, and so offers less than the machine allows."""
+
+    @property
+    def held_reserve(self) -> SetAside | None:
+        """The agent's report that its tasks hold more memory than it offers, if it keeps memory for servers."""
+        shortfalls = (item for item in self.set_aside if (item.kind, item.id) == (RESOURCE, "mem"))
+        return next(shortfalls, None) if self.reserves_memory else None
 
     @property
     def state(self) -> RoleState:
@@ -78,7 +87,22 @@ class AgentState:
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of the agent's service, or nothing if the host is not an agent."""
-    return [service.agent_service(cluster, host, facts)] if host.has(Role.AGENT) else []
+    if not host.has(Role.AGENT):
+        return []
+    return [*_announce_memory_reserve(cluster, host, facts), service.agent_service(cluster, host, facts)]
+
+
+def _announce_memory_reserve(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return a note for the plan if an existing agent begins to keep memory for the servers on its host."""
+    current = facts.mesos.agent
+    reserve_mb = memory.choose_reserve_mb(cluster, host)
+    if not (reserve_mb and current and current.started) or "reserved_memory" in current.flags:
+        return []
+    note = (
+        f"note: the agent keeps up to {reserve_mb} MB for the host's services, and offers less memory than before; "
+        "running tasks stay, but new ones must fit into the rest (tasks.reserve_server_memory)"
+    )
+    return [Command(name="note about the agent's memory", check=f"echo {sh(note)}", apply=":")]
 
 
 def _build_task_stopper(facts: Facts) -> list[Resource]:
@@ -111,6 +135,8 @@ def _build_status_script(cluster: Cluster, host: Host) -> str:
     # Only mesosctl's own agent sets items aside. `pack_output` compresses the agent's response into a single word.
     if cluster.can(Capability.SET_ASIDE):
         script += f'tell agent_set_aside "$({pack_output(service.build_agent_set_aside_query(cluster, host))})"\n'
+    if memory.choose_reserve_mb(cluster, host):
+        script += "tell reserves_memory yes\n"
 
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
         script += _ASK_DOCKER
@@ -133,6 +159,7 @@ def _parse_status(answer: PrintedValues) -> AgentState:
         unmounted=tuple(answer.all("agent_unmounted")),
         docker_stopped=answer.first("docker_stopped") == "yes",
         stray_containers=tuple(answer.all("stray_container")),
+        reserves_memory=answer.first("reserves_memory") == "yes",
     )
 
 
@@ -157,7 +184,7 @@ def _find_problems(state: AgentState) -> Iterator[Problem]:
 
     # A resource is set aside if the machine has become too small for it. Any other such item is a volume.
     for item in state.set_aside:
-        if item.kind == RESOURCE:
+        if item.kind == RESOURCE and item is not state.held_reserve:
             fix = (
                 "enlarge the machine again, move its tasks with `mesosctl drain HOST`, or lower the resources that "
                 "its apps ask for"
@@ -166,6 +193,22 @@ def _find_problems(state: AgentState) -> Iterator[Problem]:
 
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
     yield from set_aside.make_problems((item for item in state.set_aside if item.kind != RESOURCE), lambda item: fix)
+
+
+def find_memory_warnings(hosts: Iterable[HostStatus]) -> Iterator[Problem]:
+    """Yield a warning of `doctor` for each agent whose tasks hold memory that is now kept for the servers.
+
+    This is no failure, because a change of the edition causes it in a cluster that works as before.
+    """
+    fix = (
+        "move some tasks to other agents, lower their `mem`, or add memory; until then, a task that ends may not fit "
+        "again. To offer the servers' memory too, set `tasks: {reserve_server_memory: false}`"
+    )
+    for host in hosts:
+        state = host.standings.get(Role.AGENT)
+        if isinstance(state, AgentState) and (item := state.held_reserve):
+            text = printable(f"{item.id}: {item.reason}")
+            yield Problem(TOO_SMALL, (host.host,), text, fix, title="tasks hold the servers' memory")
 
 
 def _is_registered(state: AgentState) -> bool:
@@ -188,11 +231,11 @@ COMPONENT = Component(
     title="Agents",
     stage="agents",  # the stage of `bootstrap` that starts the service
     group="mesos_agent",  # the name of the group and of the role in Ansible
-    removal_modules=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer an agent
+    # The modules that uninstall it from a host that is no longer an agent.
+    removal_modules=("mesos", "mesos_service", "task_ports"),
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),  # the files that the agent creates in those folders
     folders_in_use=_find_folders_in_use,
-    memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.AGENT),
     address=service.agent_address,
     describe_open_access=_describe_open_access,

@@ -15,6 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Hardening, Host, Role, TaskLimits
 from mesosctl.model.distribution import Capability, MesosTarball
 from mesosctl.support.addresses import is_address
+from mesosctl.tasks import memory
 from mesosctl.tasks.common import (
     agent_hostname,
     configuration_directory,
@@ -96,6 +97,9 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         **fault_domain.build_agent_flags(cluster, host),
         **browser_flags(cluster),
     }
+
+    if reserve_mb := memory.choose_reserve_mb(cluster, host):
+        flags["reserved_memory"] = f"{reserve_mb}MB"
 
     # Without this policy, adding disks or a zone to an Apache Mesos agent would require killing its tasks.
     has_disks_or_domain = agent.disks or host.zone or host.region

@@ -295,7 +295,6 @@ COMPONENT = Component(
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),  # the files that the master creates in those folders
     folders_in_use=_find_folders_in_use,
-    memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.MASTER),
     address=service.master_address,
     leftovers=_list_leftovers,

@@ -249,7 +249,6 @@ COMPONENT = Component(
     removal_modules=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
-    memory_mb=lambda cluster: 512,
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
     address=prometheus_url,

@@ -222,7 +222,6 @@ COMPONENT = Component(
     removal_modules=("names_service",),  # the module that uninstalls it from a host that no longer has the role
     folders=lambda cluster, host: Folders(data=(cluster.names.data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),  # the files that the service creates in that folder
-    memory_mb=lambda cluster: 96,
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
     address=lambda cluster, host: endpoint(service.split_network(cluster.names).resolver, 53),

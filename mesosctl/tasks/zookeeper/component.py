@@ -233,7 +233,6 @@ COMPONENT = Component(
     # Patterns for the server's own files in those folders. Nothing else there is ever deleted.
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_get_folders_in_use,
-    memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,
     log=service.log_file,
     address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
     # What anyone who can connect may do without a password. The text is used in a security warning.

@@ -55,8 +55,9 @@ argument_specs:
             default: mesos
           firewall:
             type: str
-            description: 'C(managed) opens the cluster''s ports where firewalld or ufw is active. It never
-              enables a firewall. Default from edition 1 on: C(managed).'
+            description: 'C(managed) opens the cluster''s ports where firewalld or ufw is active, but never
+              enables them. It also allows the rules for C(task_ports.private). Default from edition 1 on:
+              C(managed).'
             choices:
               - managed
               - unmanaged

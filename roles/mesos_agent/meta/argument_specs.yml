@@ -104,6 +104,28 @@ argument_specs:
             type: dict
             description: 'Settings of single hosts, and of named sets of hosts, that differ from C(mesos.agent).
               Example: C({databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}).'
+          firewall:
+            type: str
+            description: 'C(managed) opens the cluster''s ports where firewalld or ufw is active, but never
+              enables them. It also allows the rules for C(task_ports.private). Default from edition 1 on:
+              C(managed).'
+            choices:
+              - managed
+              - unmanaged
+            default: unmanaged
+          task_ports:
+            type: dict
+            description: Who may connect to the ports that the agents offer to tasks.
+            options:
+              private:
+                type: raw
+                description: 'On agents with a public address, admit only the cluster''s hosts and private
+                  networks to the tasks'' ports. C(always) does that on every agent. Needs C(firewall: managed).
+                  Default from edition 3 on: C(true). Example: C(true).'
+              allowed_networks:
+                type: list
+                description: 'Further networks or addresses that may connect to private task ports. Example:
+                  C([198.51.100.0/24]).'
           hosts_file:
             type: bool
             description: Write the names of all hosts into /etc/hosts.
@@ -164,6 +186,11 @@ argument_specs:
                 type: str
                 description: 'How long an app with a persistent volume may take to stop, unless it sets
                   C(taskKillGracePeriodSeconds). Default from edition 3 on: C("60secs"). Example: C(60secs).'
+              reserve_server_memory:
+                type: bool
+                description: 'An agent that shares its host with servers, such as ZooKeeper or a master,
+                  does not offer the memory that they need. An amount of C(mem) in the agent''s C(resources)
+                  wins. Default from edition 3 on: C(true).'
           names:
             type: dict
             description: DNS names such as web-shop.marathon.mesos, and VIPs, for the tasks on every agent.

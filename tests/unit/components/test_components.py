@@ -155,8 +155,8 @@ def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, c
 @pytest.mark.parametrize(
     ("roles", "modules"),
     [
-        ((), ["zookeeper", "mesos", "mesos_service", "marathon", "ingress_service", "names_service"]),
-        ((Role.MASTER,), ["zookeeper", "marathon", "ingress_service", "names_service"]),
+        ((), ["zookeeper", "mesos", "mesos_service", "task_ports", "marathon", "ingress_service", "names_service"]),
+        ((Role.MASTER,), ["zookeeper", "task_ports", "marathon", "ingress_service", "names_service"]),
         ((Role.AGENT, Role.MARATHON), ["zookeeper", "ingress_service"]),
         (LISTED_ROLES, []),
     ],

@@ -93,4 +93,6 @@ def test_the_third_edition_keeps_what_it_adds():
     assert added == [
         ("tasks.pull_latest", True, [BUNDLED]),
         ("tasks.volume_grace_period", "60secs", [BUNDLED]),
+        ("tasks.reserve_server_memory", True, [BUNDLED]),
+        ("task_ports.private", True, []),
     ]

@@ -153,10 +153,11 @@ def test_check_suggests_the_latest_edition_unless_it_would_add_nothing() -> None
     first = f"{PLAIN}defaults: 1\ndistribution: preinstalled\n"
     result = suggestion(first)
     assert result.severity == "warning"
-    assert "edition 3 also sets marathon.flags.enable_features;" in result.text
+    assert "edition 3 also sets marathon.flags.enable_features, task_ports.private;" in result.text
     assert result.fix.startswith("set `defaults: 3`")
 
-    assert suggestion(f"{first}marathon: {{flags: {{enable_features: task_killing}}}}\n").severity == "ok"
+    stated = "marathon: {flags: {enable_features: task_killing}}\ntask_ports: {private: false}\n"
+    assert suggestion(first + stated).severity == "ok"
 
 
 def test_check_lists_what_the_third_edition_adds_to_the_second() -> None:

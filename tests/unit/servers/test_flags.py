@@ -192,7 +192,7 @@ def test_names_are_those_of_mesos(flags: type[Flags], program: str) -> None:
     if program == "agent":
         own |= {"enforce_container_mem", "group_users", "image_retention", "task_log_files", "task_log_size"}
         own |= {"check_task_ports", "close_volumes", "confined_users", "private_images", "task_process_limit"}
-        own |= {"enforce_container_cpus", "limit_container_swap"}
+        own |= {"enforce_container_cpus", "limit_container_swap", "reserved_memory"}
     assert {*flags.declarations(), *flags.ACCEPTED, *CLUSTERD_FLAGS} == {*load_mesos_flags(program), *own}
     assert not set(flags.declarations()) & set(flags.ACCEPTED)
 

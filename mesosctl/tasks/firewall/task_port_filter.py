@@ -1,0 +1,130 @@
+"""Installs the nftables rules that make an agent's task ports private, and the service that keeps them loaded.
+
+Docker forwards a published port before the rules of firewalld or ufw see the packet. So these rules are in a table of
+their own, which is evaluated before Docker rewrites the destination. It covers containers and plain processes alike.
+Docker, firewalld and ufw leave that table alone. It only drops packets, so it admits nothing that they refuse.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.model.purpose import Purpose, Topic
+from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service, ServiceRemoved
+from mesosctl.support.addresses import is_address
+from mesosctl.support.text import host_list
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.firewall import task_port_policy as policy
+from mesosctl.templates import render
+from mesosctl.templates.filters import sh
+
+TITLE = "Private task ports"
+
+SERVICE = "mesos-task-ports"
+UNIT = f"/etc/systemd/system/{SERVICE}.service"
+RULES = f"/etc/{SERVICE}.nft"
+PACKAGE = "nftables"
+TABLE = "mesosctl_task_ports"
+_HAS_TABLE = f"nft list table inet {TABLE} >/dev/null 2>&1"
+_DELETE_TABLE = f"nft delete table inet {TABLE}"
+_REMOVAL = "remove the rules that keep the tasks' ports private"
+
+
+class FilterRules(NamedTuple):
+    """The values for the template of the rules."""
+
+    table: str
+    ports: tuple[str, ...]
+    ipv4_networks: tuple[str, ...]
+    ipv6_networks: tuple[str, ...]
+
+
+class FilterUnit(NamedTuple):
+    """The values for the template of the systemd unit."""
+
+    cluster: str
+    table: str
+    rules: str
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the rules and their service if the host's task ports are to be private, and otherwise their removal."""
+    if not policy.should_be_private(cluster, host, facts):
+        return _build_removal(facts)
+
+    ports = policy.format_ranges(policy.list_private_ranges(cluster, host))
+    if obstacle := policy.describe_obstacle(cluster, facts):
+        warning = f"the task ports {ports} are open to everybody unless you block them yourself, because {obstacle}"
+        return [*_build_removal(facts), _make_note(warning)]
+
+    action = f"admit only {policy.describe_admitted(cluster)} to the task ports {ports}"
+    purpose = Purpose(Topic.ACCESS, action, _REMOVAL, covers_own_files=True)
+    unit = render(UNIT, FilterUnit(cluster.name, TABLE, RULES))
+    return [
+        *_install_nftables(cluster, facts),
+        *_warn_of_unresolved_hosts(cluster),
+        File(path=RULES, content=render_rules(cluster, host), notify=(SERVICE,), purpose=purpose),
+        File(path=UNIT, content=unit, notify=(SERVICE,), purpose=purpose),
+        # The service leaves the table behind when it stops, so that a restart opens no port. `reset` deletes it here.
+        Command(
+            name=f"nftables table {TABLE}",
+            check=":",
+            apply=":",
+            revert=_DELETE_TABLE,
+            revert_if=_HAS_TABLE,
+            purpose=purpose,
+        ),
+        Service(name=SERVICE, ready=_HAS_TABLE),
+    ]
+
+
+def render_rules(cluster: Cluster, host: Host) -> str:
+    """Return the file for `nft -f` that replaces the table on this host."""
+    networks = policy.list_admitted_networks(cluster)
+    rules = FilterRules(
+        table=TABLE,
+        ports=tuple(policy.format_ranges([part]) for part in policy.list_private_ranges(cluster, host)),
+        ipv4_networks=tuple(network for network in networks if ":" not in network),
+        ipv6_networks=tuple(network for network in networks if ":" in network),
+    )
+    return render(RULES, rules)
+
+
+def _install_nftables(cluster: Cluster, facts: Facts) -> list[Resource]:
+    if not facts.package_manager:
+        return []
+    proxy = list_package_manager_variables(cluster)
+    return [Packages(names=(PACKAGE,), manager=facts.package_manager, proxy=proxy, may_go_early=True)]
+
+
+def _warn_of_unresolved_hosts(cluster: Cluster) -> list[Resource]:
+    """Return a note about the hosts that the rules cannot list, because only their names are known."""
+    names = [host.name for host in cluster.hosts if not is_address(host.ip)]
+    if not names:
+        return []
+    return [
+        _make_note(
+            f"the task ports do not admit {host_list(names, 60)} from a public address, because that is unknown; "
+            "bootstrap those hosts too, or add their addresses to task_ports.allowed_networks"
+        )
+    ]
+
+
+def _make_note(text: str) -> Command:
+    return Command(name="note about the task ports", check=f"echo {sh(f'note: {text}')}", apply=":")
+
+
+def _build_removal(facts: Facts) -> list[Resource]:
+    """Return the resources that remove the service, the table and the files, if the host has them."""
+    if not (facts.firewall.has_task_port_rules or SERVICE in facts.enabled):
+        return []
+    purpose = Purpose(Topic.ACCESS, _REMOVAL, _REMOVAL, covers_own_files=True)
+    return [
+        ServiceRemoved(name=SERVICE, manager=facts.init),
+        Command(name=f"no nftables table {TABLE}", check=f"! {_HAS_TABLE}", apply=_DELETE_TABLE, purpose=purpose),
+        FileReverted(path=UNIT, purpose=purpose),
+        # This file goes last, because it tells the next run that an interrupted removal is unfinished.
+        FileReverted(path=RULES, purpose=purpose),
+    ]
