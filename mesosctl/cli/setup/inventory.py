@@ -8,6 +8,7 @@ command is its text for --help.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -209,10 +210,13 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     Example:
       mesosctl validate staging.yaml
     """
+    from mesosctl.inventory.editions import assume_first_bootstrap
     from mesosctl.inventory.load import read
 
     # `loaded` has the errors and warnings, and the parsed cluster if there are no errors.
     loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets, warns_if_open=True)
+    if loaded.cluster:
+        loaded = replace(loaded, cluster=assume_first_bootstrap(loaded.cluster))
     settings = _list_effective_settings(loaded) if effective else None
     render(
         loaded,
@@ -301,8 +305,8 @@ def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
     mesosctl leaves out a default setting if this cluster cannot support it. Each such default gets a note.
 
     `lists_settings` is true with --effective, which lists all values, including defaults. The defaults come in numbered
-    sets, called editions. If the inventory names no edition, the list assumes an old edition, although a new cluster
-    would get the latest one. A last note warns of that difference.
+    sets, called editions. If the inventory has a name but no edition, the list may assume an old edition, although a
+    new cluster would get the latest one. A last note warns of that difference.
     """
     from mesosctl.model.origins import describe_left_out
 

@@ -16,6 +16,7 @@ from mesosctl.cli.screen import Fields, echo, show_would_change
 from mesosctl.cli.screen import render as render_result
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.edition_choice import describe_assumption
+from mesosctl.inventory.editions import assume_first_bootstrap
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster
@@ -54,7 +55,7 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
     Example:
       mesosctl render out
     """
-    cluster = resolve_cluster(load_inventory(inventory))
+    cluster = resolve_cluster(assume_first_bootstrap(load_inventory(inventory)))
     # `trees` describes the files of each host.
     trees = write_files(cluster, family, directory, force=force, dry_run=dry_run)
     if dry_run:
