@@ -74,10 +74,10 @@ def test_an_interrupted_reboot_continues_and_reboots_each_host_once(cluster, wor
         eventually(lambda: cluster.lab.exec(first, ["test", "!", "-e", "/run/mesosctl.lock"]).returncode == 0)
         process.send_signal(signal.SIGKILL)
     eventually(lambda: cluster.status()["green"], 180)
-    assert sorted(cluster.report("reboot", "--yes")["rebooted"]) == sorted(set(HOSTS) - {first})
+    assert sorted(cluster.report("reboot", "--yes", "--spread")["rebooted"]) == sorted(set(HOSTS) - {first})
     assert all(before[host] != boot for host, boot in boots(cluster).items())
     assert cluster.status()["masters"]["drained"] == []
-    assert len(workload.tasks("/web")) == 2
+    eventually(lambda: len(hosts := workload.tasks("/web").values()) == len(set(hosts)) == 2)
     eventually(lambda: cluster.sh("h1", "cat /var/lib/mesos/agent/volumes/roles/*/*/starts").count("\n") == 2)
 
 

@@ -7,11 +7,19 @@ import subprocess
 import sys
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, nullcontext
+from unittest.mock import Mock
 
 import pytest
 import yaml
 
+from mesosctl.clients import workloads
+from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import ExitCode
+from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.operations.patch.batches import Occupancy
+from mesosctl.operations.patch.spreading import plan_spreading, spread_apps
 from tests.integration.marathon import Marathon
 from tests.integration.marathon_site import Site
 from tests.integration.programs import Scheduler
@@ -127,6 +135,28 @@ def test_replacements_start_first_and_the_rest_is_listed(operator):
         times = {task["id"]: {each["state"]: each["timestamp"] for each in task["statuses"]} for task in tasks}
         started = [times[id]["TASK_RUNNING"] for id in operator.running() if id in times]
         assert max(started) < min(times[id]["TASK_KILLED"] for id in before if id in times)
+
+
+def test_apps_on_one_host_are_spread_again_without_touching_the_instances_that_stay(operator):
+    container = {"name": "c", "resources": {"cpus": 0.01, "mem": 16}, "exec": {"command": {"shell": "sleep 1000"}}}
+    pod = {"id": "/pod", "scaling": {"kind": "fixed", "instances": 2}, "containers": [container]}
+    operator.only_on_a1(sleeper("web", instances=3), pod)
+    before = operator.running()
+
+    # `patch` would need SSH, so only its last step is called. No host is selected, so none gets a marker file.
+    cluster = resolve_cluster(load_inventory(operator.inventory, state_dir=operator.site.folder / "spreading"))
+    with closing(ClusterApis(cluster)) as apis:
+        context = Mock(cluster=cluster, apis=lambda: nullcontext(apis), limit=Mock(hosts=()))
+        occupancy = Occupancy(apis.master().agents(), workloads.read_states(apis.marathon))
+        [plan] = plan_spreading(occupancy, ["/web", "/pod"])
+        spread_apps(context, plan, timeout=120)
+        assert not any(agent.deactivated for agent in apis.master().agents())
+
+    operator.marathon.until_deployed()
+    operator.marathon.until(lambda: operator.counts() == {"web": 3, "pod": 2})
+    staying = {id: host for id, host in operator.running().items() if host == A1}
+    assert sorted(id.partition(".")[0] for id in staying) == ["pod", "web"]
+    assert staying.items() <= before.items()
 
 
 def test_a_drain_without_room_kills_nothing_and_can_be_continued(operator):

@@ -251,6 +251,8 @@ class MovingCluster:
                 places=(),
                 constraints=tuple(spec.constraints),
                 mem=128,
+                requirePorts=True,
+                portDefinitions=[{"port": port} for port in getattr(spec, "host_ports", ()) if port],
                 volume_sizes=tuple(volume.size for _, volume in persistent_volumes(spec)),
             )
             for spec in self.site.marathon.specs.values()

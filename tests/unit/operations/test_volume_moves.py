@@ -222,6 +222,14 @@ def test_a_volume_that_cannot_move_now_waits_until_it_can(mesosctl, world, state
     assert_moved(world, instances)
 
 
+def test_a_volume_moves_only_to_an_agent_that_has_its_fixed_port_free(mesosctl, world):
+    world.deploy(database(requirePorts=True, portDefinitions=[{"port": 31005}]))
+    world.agents["a2"] = dataclasses.replace(world.agents["a2"], taken_ports=frozenset({31005}))
+    assert "/db: volume data on a1 will move to a3" in mesosctl("remove a1 -n", 2).out
+    world.agents["a3"] = dataclasses.replace(world.agents["a3"], ports=(range(20000, 21000),))
+    assert "/db: no other agent has enough free ports (31005)" in mesosctl("remove a1 -y", 4).err
+
+
 def test_idle_reservations_and_siblings_in_the_way_delete_nothing(mesosctl, world):
     huge = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 6000}}]}
     world.deploy(database(id="/huge", container=huge), database(instances=3, constraints=[["hostname", "UNIQUE"]]))
