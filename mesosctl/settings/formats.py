@@ -25,6 +25,7 @@ from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Integer, Kind, MapOf, ScalarKind, Text, Wrong, describe_node
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.references import register_file
+from mesosctl.settings.resource_names import find_intended_resource
 from mesosctl.settings.values import ProxyUrl
 from mesosctl.support.text import read_text
 
@@ -450,6 +451,10 @@ class ResourceValue(Kind):
         text = "".join(text.split())
         # A reserved resource has its role in parentheses, as in `cpus(web)`.
         name = path[-1].partition("(")[0]
+        # No standard resource is a set, so `disks: {a,b}` is meant as it is.
+        if not text.startswith("{") and (intended := find_intended_resource(name)):
+            message = f"`{name}` is a custom resource, and does not limit the `{intended}` that the agent offers"
+            reader.warning(reader.find_position(path), message, suggestion=intended + path[-1].removeprefix(name))
 
         # A number.
         if re.fullmatch(r"[0-9]{1,15}(\.[0-9]{1,3})?", text) and name != "ports":
