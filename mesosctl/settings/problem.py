@@ -37,10 +37,21 @@ class InventoryProblem:
     caret: int = 0
     """The index in `source` of the character that `column` refers to."""
 
+    @property
+    def place(self) -> str:
+        return f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file)
+
+    @property
+    def summary(self) -> str:
+        """The position, the message and the advice on one line, without the source line."""
+        advice = (
+            f"did you mean {self.suggestion}?" if self.suggestion else self.expected and f"expected {self.expected}"
+        )
+        return printable_line(f"{self.place}: {self.message}" + (f" ({advice})" if advice else ""))
+
     def __str__(self) -> str:
         """Return the position and the message, followed by the source line, what was expected and a suggestion."""
-        place = f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file)
-        lines = [f"{place}: {self.severity}: {printable_line(self.message)}"]
+        lines = [f"{self.place}: {self.severity}: {printable_line(self.message)}"]
         if self.source.strip():
             lines += ["  " + line for line in _format_source_with_caret(self.source, self.caret)]
         if self.expected:

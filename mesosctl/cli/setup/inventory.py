@@ -132,6 +132,8 @@ def init(
     from mesosctl.inventory.initial import generate_inventory, parse_hosts_and_roles, refuse_existing, write_new
     from mesosctl.model import Role
 
+    # `init $(cat hosts.txt)` passes on the byte-order mark and the carriage returns of a file from Windows.
+    hosts = tuple(word for argument in hosts for word in argument.removeprefix("\ufeff").split("\r") if word)
     hosts_by_role = {role: by_role[role] for role in Role if by_role.get(role)}
     _check_init_options(
         has_hosts=bool(hosts),

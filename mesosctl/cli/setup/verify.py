@@ -31,8 +31,9 @@ from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.output.failures import FailureGroup, format_differences, group_failures
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
-from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.errors import ExitCode, MesosctlError, Severity, UsageError
 from mesosctl.model import Role
+from mesosctl.settings.problem import InvalidInventory
 from mesosctl.support.text import host_list, printable
 from mesosctl.verify.junit import write_junit, write_unfinished_junit
 from mesosctl.verify.results import (
@@ -73,9 +74,16 @@ class VerifyCommand(click.Command):
             return super().invoke(ctx)
         except MesosctlError as error:
             if junit := ctx.params["junit"]:
-                # Write only the first line of the error. Later lines may quote the inventory, including a secret.
-                write_unfinished_junit(junit, error.what.partition("\n")[0].removesuffix(":"))
+                write_unfinished_junit(junit, _summarize_error(error))
             raise
+
+
+def _summarize_error(error: MesosctlError) -> str:
+    """Return an error as one line for the report, without the lines of the inventory, which may contain a secret."""
+    if not isinstance(error, InvalidInventory):
+        return error.what.partition("\n")[0].removesuffix(":")
+    errors = (problem for problem in error.problems if problem.severity is Severity.ERROR)
+    return "the inventory is invalid: " + "; ".join(problem.summary for problem in errors)
 
 
 def _find_junit_path(arguments: Sequence[str]) -> Path | None:

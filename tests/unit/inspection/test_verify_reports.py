@@ -106,7 +106,7 @@ def test_the_report_has_unique_names_and_counts_its_cases(tmp_path):
         ("--role nobody --junit=report.xml", "stopped before"),
         ("--suite absent --junit report.xml", "stopped before"),
         ("--junit report.xml --limit nobody", "nobody is not a known host"),
-        ("--junit report.xml -i absent.yaml", ""),
+        ("--junit report.xml -i absent.yaml", "absent.yaml: the inventory cannot be read"),
     ],
 )
 def test_an_early_stop_leaves_an_error_instead_of_the_earlier_report(cli, capsys, arguments, reason):
@@ -118,6 +118,14 @@ def test_an_early_stop_leaves_an_error_instead_of_the_earlier_report(cli, capsys
     [suite] = Xml.parse("report.xml").getroot()
     assert suite.get("errors") == "1"
     assert reason in suite.find("testcase/error").get("message")
+
+
+def test_the_report_says_what_is_wrong_with_the_inventory_but_quotes_no_line(cli):
+    Path("bad.yaml").write_text("masters: [192.0.2.1]\nssh: {pasword: hunter2}\nproxy: {password: hunter2}\n")
+    cli("verify --junit report.xml -i bad.yaml", ExitCode.INVALID_INVENTORY)
+    report = Path("report.xml").read_text()
+    assert "bad.yaml:2:7: unknown key" in report
+    assert "hunter2" not in report
 
 
 def test_help_keeps_the_report_and_a_mistake_keeps_other_files(cli):

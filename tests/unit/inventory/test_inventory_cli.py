@@ -46,6 +46,12 @@ def test_help_lines_are_those_of_the_commands() -> None:
         assert command.help.startswith(COMMANDS[name][1])
 
 
+def test_init_accepts_hosts_from_a_windows_file() -> None:
+    from_windows = CliRunner().invoke(commands.init, ["-o", "-", "\ufeff192.0.2.1\r", "\r", "192.0.2.2\r"])
+    assert from_windows.output == CliRunner().invoke(commands.init, ["-o", "-", "192.0.2.1", "192.0.2.2"]).output
+    assert from_windows.exit_code == ExitCode.OK
+
+
 def test_init_then_validate() -> None:
     done = mesosctl("init", "--name", "demo", "a=ops@192.0.2.1:2222", "b.example.com", "[2001:db8::1]")
     assert (done.returncode, done.stderr) == (0, "")
