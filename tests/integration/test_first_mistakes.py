@@ -149,7 +149,7 @@ def test_a_wrong_health_check_path(user):
 def test_a_wrong_container_port(docker_engine, user):
     make_image(programs=("sh", "perl"))
     container = {"type": "DOCKER", "docker": {"image": IMAGE}, "portMappings": [{"containerPort": 3000}]}
-    app = SMALL | {"cmd": SERVE_ON_8000, "container": container, "networks": [{"mode": "container/bridge"}]}
+    app = SMALL | {"cmd": SERVE_ON_8000, "container": container}  # the port mapping implies the bridge
     try:
         printed = user.apply(app)
         assert "! /notes/web is deployed" in printed

@@ -179,7 +179,8 @@ _PORTS = Topic(
         Field(
             "networks",
             "The network that the tasks use. Unlike in Compose, the default is the host's network, even for an image, "
-            "and apps do not find each other by their plain names. Any other network needs an image.",
+            "and apps do not find each other by their plain names. Any other network needs an image. If an image has "
+            "`portMappings` and no network, `mesosctl app` adds `container/bridge`, but the HTTP API does not.",
             default="[{mode: host}]",
             example="""
                 networks: [{mode: container/bridge}]

@@ -63,13 +63,19 @@ def make_refusal_error(
     """
     mistakes = verdict.list_unaccepted_mistakes(tuple(accepted))
     has_misspelt_field = any(mistake.code == Code.UNKNOWN_FIELD for mistake in mistakes)
+    if unknown_job_fields := [refusal for refusal in verdict.refusals if refusal.code == Code.UNKNOWN_FIELD]:
+        # The message is the same as for an app. But Marathon never stores such a job, so there is nothing to accept,
+        # and the exit code is that of any other rejected definition.
+        problems = [_to_problem(field, sources or {}, may_be_accepted=False) for field in unknown_job_fields]
+        return InvalidDefinition(SafetyRefusal(problems, command).what)
+
     # A misspelt field is often the cause of a refusal, so report the field instead of the refusal.
     if verdict.refusals and not has_misspelt_field:
         return _choose_refusal_error(verdict.refusals, sources or {})
 
     if not mistakes:
         return None
-    error = SafetyRefusal([_to_acceptable_problem(mistake, sources or {}) for mistake in mistakes], command)
+    error = SafetyRefusal([_to_problem(mistake, sources or {}, may_be_accepted=True) for mistake in mistakes], command)
     if has_misspelt_field:
         error.exit_code = ExitCode.USAGE
     return error
@@ -178,11 +184,11 @@ def describe_finding(finding: Finding) -> str:
     return finding.message if finding.field in ("", "/") else f"{finding.field}: {finding.message}"
 
 
-def _to_acceptable_problem(mistake: Finding, sources: Mapping[str, str]) -> Problem:
-    """Return a probable mistake as a `Problem` that `--accept` can override."""
+def _to_problem(mistake: Finding, sources: Mapping[str, str], *, may_be_accepted: bool) -> Problem:
+    """Return a finding as a `Problem` whose text begins with the file and the id."""
     text = ": ".join(filter(None, (sources.get(mistake.id), mistake.id, describe_finding(mistake))))
     apps = (mistake.id,) if mistake.id else ()
-    return Problem(mistake.code, (), text, mistake.fix or "correct it", apps=apps, may_be_accepted=True)
+    return Problem(mistake.code, (), text, mistake.fix or "correct it", apps=apps, may_be_accepted=may_be_accepted)
 
 
 def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> Verdict:

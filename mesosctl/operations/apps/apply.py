@@ -82,7 +82,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         groups_to_prune = self._find_groups_to_prune()
         # Both `tree.specs` and `tree.present` map ids to definitions. `specs` has the apps and pods in the files, and
         # `present` has everything that Marathon has stored.
-        tree = DesiredTree(connection.marathon, self.definitions)
+        tree = DesiredTree(connection.marathon, self.definitions, self.accepted)
         desired = [
             _plan_replacement(tree.present[id].body, definition) if id in tree.present else plan_creation(definition)
             for id, definition in tree.specs.items()

@@ -21,6 +21,7 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.secrets import find_outdated_secrets
 from mesosctl.operations.apps import admission
+from mesosctl.operations.apps.default_network import add_default_network
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict
 from mesosctl.operations.apps.secret_undo import SecretUndo
 from mesosctl.operations.apps.trashed_data import TrashedData
@@ -77,10 +78,22 @@ class DesiredTree:
     for example from an app to a pod.
     """
 
-    def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
+    def __init__(
+        self,
+        marathon: MarathonClient,
+        definitions: Sequence[Definition],
+        accepted: Collection[str] = (),
+        *,
+        creates_only: bool = False,
+    ) -> None:
         self.present = {member.id: member for member in specs.list_group_members(marathon.group("/"))}
         self.warnings = file_warnings(definitions)
-        self.members = [member for definition in definitions for member in definition.members]
+        self.members: list[Definition] = []
+        for member in (member for definition in definitions for member in definition.members):
+            stored = self.present[member.id].body if member.id in self.present else None
+            body, warnings = add_default_network(member.body, stored, accepted, creates_only=creates_only)
+            self.members.append(replace(member, body=body))
+            self.warnings += warnings
         self.groups = [member for member in self.members if member.is_group]
         self.specs = _index_by_id(self.members)
         """The apps and pods in the files, by id."""

@@ -121,7 +121,7 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         then stops with that error.
         """
         # `tree.specs` has the user's apps and pods by id, and `tree.present` has everything that Marathon has stored.
-        tree = DesiredTree(connection.marathon, self.definitions)
+        tree = DesiredTree(connection.marathon, self.definitions, self.accepted, creates_only=True)
         changes = {
             id: _compare_with_existing(tree.present[id], desired) if id in tree.present else plan_creation(desired)
             for id, desired in tree.specs.items()

@@ -20,6 +20,7 @@ from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced
 from mesosctl.operations.apps.admission import list_data_risks, make_change
 from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.default_network import add_default_network
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.release import AppsRelease
@@ -75,6 +76,10 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             desired = merge_changes(present, desired)
         whole = self.replaces_definition or needs_whole
         desired = {**desired, "id": present["id"]}
+        warnings = from_file.warnings if from_file else ()
+        if self.replaces_definition:
+            desired, network_warnings = add_default_network(desired, present, self.accepted)
+            warnings += network_warnings
 
         change = replace(
             compare_specs(present, desired, replaces_definition=whole), wants_zero_instances=wants_zero_instances
@@ -84,8 +89,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         request = make_change([desired], force=self.force, partial=not whole)
         sources = {change.id: file} if file else {}
         plan = add_verdict(plan, connection, request, command="app update", accepted=self.accepted, sources=sources)
-        if from_file:
-            plan = replace(plan, warnings=(*from_file.warnings, *plan.warnings))
+        plan = replace(plan, warnings=(*warnings, *plan.warnings))
         connection.refuse_images_without_docker([desired])
         return plan
 

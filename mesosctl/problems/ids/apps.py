@@ -48,7 +48,8 @@ IDS = (
         IdKind.MISTAKE,
         "unknown-field",
         meaning="The definition has a field that Marathon does not know and would ignore. It may be misspelt, at the "
-        "wrong level, or from Compose or Kubernetes, such as `replicas` for `instances`.",
+        "wrong level, or from Compose or Kubernetes, such as `replicas` for `instances`. The command exits with 64. "
+        "For a job it exits with 1, and `--accept` does not help, because Marathon rejects such a job.",
         advice="Use the field that the message suggests. `mesosctl explain app` lists all fields.",
     ),
     declare(
