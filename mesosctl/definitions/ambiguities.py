@@ -70,21 +70,22 @@ def check_empty_value(scalar: Scalar, path: FieldPath, report: FileReport, *, is
     """
     if scalar.mark == NO_POSITION or not path:
         return
-    written = report.get_text(scalar.mark, scalar.end).strip()
+    mark, written = scalar.mark, report.get_text(scalar.mark, scalar.end).strip()
     if not written:
         # The parser places a missing value right after the colon, but inside braces at the next comma or brace.
         offset = report.find_offset(scalar.end)
         comment = _COMMENT.match(report.text, offset)
         if not comment and report.text.startswith((",", "}"), offset):
             comment = _COMMENT_AS_LAST_VALUE.search(report.text, max(offset - 500, 0), offset)
-        written = comment[1] if comment else ""
+        if comment:
+            mark, written = report.find_mark(comment.start(1)), comment[1]
 
     meanings = {"#": "a comment", "&": "an anchor", "!": "a tag", "|": "a block of text", ">": "a block of text"}
     meaning = meanings.get(written[:1])
     if meaning and not written.endswith(('""', "''")) and (is_text or str in find_field_types(path)):
         entry = format_entry(f"{path[-1]}: ", written.splitlines()[0])
         message = f"{path[-1]} is empty, because {written[0]} begins {meaning}; if that is its value, write {entry}"
-        report.warn(scalar.mark, message)
+        report.warn(mark, message)
 
 
 def check_number(scalar: Scalar, value: float, path: FieldPath, report: FileReport) -> None:
@@ -121,14 +122,15 @@ def _check_repeated_keys(mapping: Mapping, path: FieldPath, report: FileReport) 
             _refuse_second_id(key, ids[0], ids[1], report)
         else:
             report.warn(key.mark, f"{key.text} is given twice, and only the last one counts")
+            if is_definition((*path, key.text)) and isinstance(earlier, Sequence) and earlier.items:
+                report.hidden_definitions.append(report.format_place(key.mark))
 
 
 def _refuse_second_id(key: Scalar, first_id: str, second_id: str, report: FileReport) -> None:
     mark = key.mark
     if mark == NO_POSITION:
         if match := re.search(rf'"id"\s*:\s*{re.escape(json.dumps(second_id))}', report.text):
-            line_start = report.text.rfind("\n", 0, match.start()) + 1
-            mark = Mark(report.text.count("\n", 0, line_start) + 1, match.start() - line_start + 1)
+            mark = report.find_mark(match.start())
         fix = f'write a list with an object for each: [{{"id": "{first_id}", …}}, {{"id": "{second_id}", …}}]'
     elif mark.column == 1:
         fix = f"if these are two definitions, write this line above the first field of {second_id}: ---"

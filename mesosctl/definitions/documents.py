@@ -37,6 +37,8 @@ class DefinitionText(NamedTuple):
 
     documents: list[Any]
     warnings: tuple[str, ...] = ()
+    hidden_definitions: tuple[str, ...] = ()
+    """See `FileReport.hidden_definitions`."""
 
 
 def parse_text(text: str, name: str, variables: Variables = NO_VARIABLES) -> DefinitionText:
@@ -48,7 +50,8 @@ def parse_text(text: str, name: str, variables: Variables = NO_VARIABLES) -> Def
     converter = _Converter(report, variables)
     documents = [converter.convert(root, (), "", as_text=False) for root in _parse_json_or_yaml(report)]
     report.raise_errors()
-    return DefinitionText([document for document in documents if document is not None], report.list_warnings())
+    documents = [document for document in documents if document is not None]
+    return DefinitionText(documents, report.list_warnings(), tuple(report.hidden_definitions))
 
 
 def _parse_json_or_yaml(report: FileReport) -> list[Node]:

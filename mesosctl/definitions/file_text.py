@@ -58,7 +58,7 @@ def parse_file_content(data: bytes, name: str, variables: Variables = NO_VARIABL
 
     if _looks_different(parsed.documents, text, name, variables):
         raise invisible_error
-    return DefinitionText(parsed.documents, (f"{where}: {problem}", *other_problems, *parsed.warnings))
+    return parsed._replace(warnings=(f"{where}: {problem}", *other_problems, *parsed.warnings))
 
 
 def _looks_different(parsed: list[Any], text: str, name: str, variables: Variables) -> bool:

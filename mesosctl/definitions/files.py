@@ -120,18 +120,22 @@ def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES, *, pru
         )
 
     warnings = tuple(f"{link}: {reason}, and is skipped" for link, reason in listing.skipped)
-    definitions = [definition for file in listing.files for definition in read(file, variables)]
+    definitions = [definition for file in listing.files for definition in read(file, variables, prunes=prunes)]
     return [replace(first, warnings=(*warnings, *first.warnings)) for first in definitions[:1]] + definitions[1:]
 
 
-def read(source: str, variables: Variables = NO_VARIABLES) -> list[Definition]:
+def read(source: str, variables: Variables = NO_VARIABLES, *, prunes: bool = False) -> list[Definition]:
     """Return the definitions in a file, or on standard input if `source` is `-`.
 
-    `variables` are the values of `--var`. Ids are not checked or completed yet. Raises UsageError with the position of
-    an error.
+    `variables` are the values of `--var`. With `prunes`, a repeated key that hides definitions is an error instead of a
+    warning. Ids are not checked or completed yet. Raises UsageError with the position of an error.
     """
     name = "standard input" if source == STDIN else source
     content = parse_file_content(_read_bytes(source, name), name, variables)
+    if prunes and content.hidden_definitions:
+        what = "this repeated key hides an earlier list of definitions, which --prune would destroy"
+        raise UsageError(what, where=content.hidden_definitions[0], fix="join the two lists")
+
     bodies: list[Json] = []
     for document in content.documents:
         listed = document if isinstance(document, list) else [document]

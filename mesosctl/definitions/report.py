@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from functools import cached_property
 
 from mesosctl.errors import UsageError
@@ -24,6 +25,8 @@ class FileReport:
     def __init__(self, text: str, name: str) -> None:
         self.text = text
         self.name = name
+        self.hidden_definitions: list[str] = []
+        """The places where a repeated key such as `apps` hides the definitions that its first occurrence lists."""
         self._errors: dict[tuple[Mark, str], str | None] = {}
         self._warnings: dict[tuple[Mark, str], None] = {}
 
@@ -35,6 +38,11 @@ class FileReport:
         """Return the index in `text` of a position."""
         return self._line_starts[min(mark.line, len(self._line_starts)) - 1] + mark.column - 1
 
+    def find_mark(self, offset: int) -> Mark:
+        """Return the position of the character at an index in `text`."""
+        line = bisect_right(self._line_starts, offset)
+        return Mark(line, offset - self._line_starts[line - 1] + 1)
+
     def get_text(self, start: Mark, end: Mark) -> str:
         return self.text[self.find_offset(start) : self.find_offset(end)]
 
@@ -42,7 +50,7 @@ class FileReport:
         return self.get_text(Mark(number, 1), Mark(number + 1, 1)).rstrip()
 
     def make_error(self, mark: Mark, what: str, fix: str | None = None) -> UsageError:
-        return UsageError(printable(what), where=self._format_place(mark), fix=fix and printable(fix))
+        return UsageError(printable(what), where=self.format_place(mark), fix=fix and printable(fix))
 
     def add_error(self, mark: Mark, what: str, fix: str | None = None) -> None:
         """Record an error. Once there are as many errors as are worth printing, raise them."""
@@ -65,10 +73,10 @@ class FileReport:
         raise UsageError(text.removeprefix(f"{first.where}: "), where=first.where)
 
     def list_warnings(self) -> tuple[str, ...]:
-        warnings = [printable(f"{self._format_place(mark)}: {message}") for mark, message in sorted(self._warnings)]
+        warnings = [printable(f"{self.format_place(mark)}: {message}") for mark, message in sorted(self._warnings)]
         if len(warnings) > _MAX_WARNINGS:
             return (*warnings[:_MAX_WARNINGS], f"{self.name}: {len(warnings) - _MAX_WARNINGS} more warnings")
         return tuple(warnings)
 
-    def _format_place(self, mark: Mark) -> str:
+    def format_place(self, mark: Mark) -> str:
         return self.name if mark == NO_POSITION else f"{self.name}:{mark.line}:{mark.column}"

@@ -38,32 +38,41 @@ def parse_yaml_documents(report: FileReport) -> list[Node]:
 
     builder = _DefinitionTreeBuilder(raise_error)
     documents = []
+    open_brackets: list[Mark] = []
     try:
         for event in read_events(report.text):
             builder.feed(event)
-            if isinstance(event, yaml.DocumentEndEvent) and builder.root is not None:
+            if isinstance(event, yaml.CollectionStartEvent) and event.flow_style:
+                open_brackets.append(convert_mark(event.start_mark))
+            elif isinstance(event, yaml.CollectionEndEvent) and open_brackets:
+                open_brackets.pop()
+            elif isinstance(event, yaml.DocumentEndEvent) and builder.root is not None:
                 documents.append(builder.root)
     except yaml.MarkedYAMLError as error:
-        raise _explain_syntax_error(report, error) from None
+        raise _explain_syntax_error(report, error, open_brackets[-1] if open_brackets else None) from None
     except yaml.reader.ReaderError as error:
-        character = chr(error.character)
-        line = report.text.count("\n", 0, report.text.find(character)) + 1
+        mark = report.find_mark(report.text.find(chr(error.character)))
         what = f"the character U+{error.character:04X} is not allowed in YAML"
-        raise UsageError(what, where=f"{report.name}:{line}", fix="remove it") from None
+        raise report.make_error(mark, what, "remove it") from None
     return documents
 
 
-def _explain_syntax_error(report: FileReport, error: yaml.MarkedYAMLError) -> UsageError:
+def _explain_syntax_error(report: FileReport, error: yaml.MarkedYAMLError, open_bracket: Mark | None) -> UsageError:
+    """Convert the parser's error. `open_bracket` is the innermost `{` or `[` that was not closed before the error."""
     mark, problem = locate_syntax_error(error), describe_syntax_error(error, report.text)
     character = report.text[report.find_offset(mark) :][:1]
     if character == "\t":
         return report.make_error(mark, f"is not valid YAML: {problem}", "use spaces instead of tabs")
 
-    fix = _explain_error(report, mark, problem).fix
-    is_unclosed = "is not closed" in problem and error.context_mark and error.context_mark.line != mark.line - 1
-    if is_unclosed and error.context_mark and character not in ("{", "["):
-        problem, fix = f"{problem}, which begins in line {convert_mark(error.context_mark).line}", None
-    return report.make_error(mark, f"is not valid YAML: {problem}", fix)
+    # The parser notices a missing quote or bracket only in a later line, which is then not at fault.
+    if "a quote that" in problem and error.context_mark:
+        return report.make_error(convert_mark(error.context_mark), f"is not valid YAML: {problem}")
+    if open_bracket and open_bracket.line < mark.line and character not in ("{", "[", "*", "&", "@", "%"):
+        fix = f"the bracket in line {open_bracket.line} is still open"
+        if "#" in report.get_line(open_bracket.line):
+            fix += "; # begins a comment, so put a value with # in quotes"
+        return report.make_error(mark, f"is not valid YAML: {problem}", fix)
+    return _explain_error(report, mark, problem)
 
 
 def _explain_error(report: FileReport, mark: Mark, problem: str) -> UsageError:
@@ -81,6 +90,8 @@ class _DefinitionTreeBuilder(TreeBuilder):
             super()._refuse_tag(event, mark)
 
     def _add_merge(self, merges: list[Node], key: Scalar, value: Node) -> None:
+        if isinstance(value, Scalar):
+            self._complain(key.mark, "`<<` takes a mapping, or a list of mappings")
         # As with any repeated key, the last one wins.
         merges.insert(0, value)
 

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from mesosctl.definitions.documents import parse_text
 from tests.unit.apps.definition_examples import admit_definition, complete, get_kind, list_unknown_fields
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -21,7 +22,8 @@ def test_every_definition_in_a_guide_is_accepted(page):
     assert examples
 
     for example in examples:
-        body = yaml.safe_load(example)
+        variables = dict.fromkeys(re.findall(r"\$\{var\.(\w+)\}", example), "1")
+        [body] = parse_text(example, f"{page}.md", variables).documents
         if not body.keys() & {"cmd", "container", "containers", "run", "apps"}:
             body = complete("app", example)
         for definition in body.get("apps", [body]):  # a group is checked app by app
