@@ -10,6 +10,7 @@ import base64
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
+from functools import partial
 from xml.etree import ElementTree
 
 from mesosctl.engine.probe import ask
@@ -60,22 +61,27 @@ def gather_findings(run: Run) -> dict[str, list[Finding]]:
     return {host.name: parse_findings(run.cluster, host, answer) for host, answer in gather_answers(run)}
 
 
-def gather_answers(run: Run) -> list[tuple[Host, PrintedValues]]:
+def gather_answers(run: Run, *, with_ssh_user: bool = False) -> list[tuple[Host, PrintedValues]]:
     """Run `build_program`, and return each host that answers with its output."""
     if not run.cluster.proxy.configured:
         return []
-    answers = ask(run, "proxy overrides", lambda host: build_program(run.cluster, host, with_environments=True))
+    build = partial(build_program, run.cluster, with_environments=True, with_ssh_user=with_ssh_user)
+    answers = ask(run, "proxy overrides", build)
     return [(host, answers[host.name]) for host in run.hosts if host.name in answers]
 
 
-def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
+def build_program(
+    cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False, with_ssh_user: bool = False
+) -> str:
     """Return the shell program that prints the proxy settings which mesosctl has not written itself.
 
     `root` is a prefix for all paths that the program reads, and is normally empty. With `with_environments`, the
-    program also prints the proxy variables that shells and systemd's units really get.
+    program also prints the proxy variables that shells and systemd's units really get. With `with_ssh_user`, it also
+    searches the files of the account that mesosctl logs in to, even if `proxy.users` does not list it.
     """
     users = " ".join(cluster.proxy.users)
-    variables = override_facts.variables(cluster, host) | {"override_root": root, "override_users": users, "nl": "\n"}
+    owners = f"{users} {host.ssh.user}" if with_ssh_user and host.ssh.user not in cluster.proxy.users else users
+    variables = override_facts.variables(cluster, host) | {"override_root": root, "override_users": owners, "nl": "\n"}
     text = render_script("facts/proxy_overrides.sh", variables)
     text += render_script("inspection/proxy/proxy_overrides.sh", {})
 

@@ -32,7 +32,8 @@ def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHos
     facts = dict(context.facts)
     if ask_hosts:
         with context.on(*hosts).open_run() as run:
-            for host, answer in proxy_overrides.gather_answers(run):
+            # The operator will try the new proxy in their own account, whose files mesosctl leaves alone.
+            for host, answer in proxy_overrides.gather_answers(run, with_ssh_user=True):
                 found[host.name] = proxy_overrides.parse_findings(context.cluster, host, answer)
                 # The facts lack these files if they were gathered before the inventory got its first proxy.
                 facts[host.name] = replace(facts[host.name], proxy_overrides=override_facts.read(answer))

@@ -264,6 +264,16 @@ def test_an_unmanaged_file_fails_the_host_but_another_users_file_does_not(tree):
     assert tree.plan(cluster) == []
 
 
+def test_the_ssh_users_own_proxy_is_reported_but_left_alone(tree):
+    tree.write(str(Path("~daemon/.gitconfig").expanduser()), f"[http]\nproxy = {OLD}\n")
+    host, answer = replace(HOST, ssh=replace(HOST.ssh, user="daemon")), PrintedValues("-")
+    program = proxy_overrides.build_program(CLUSTER, host, str(tree.root), with_ssh_user=True)
+    run_shell(f"n=-\n{TELL}{program}", answer.add_line)
+
+    [finding] = proxy_overrides.parse_findings(CLUSTER, host, answer)
+    assert (finding.override.tool, finding.fixer) == ("git", proxy_overrides.Fixer.USER)
+
+
 def test_other_settings_in_a_drop_in_with_our_name_stay_in_effect():
     ours, facts = File(path=f"{UNIT}.d/http-proxy.conf", content=""), make_typical_facts("debian")
 

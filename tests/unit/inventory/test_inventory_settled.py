@@ -249,7 +249,7 @@ def test_a_damaged_copy_of_what_was_learned_is_written_again(mesosctl, damage):
 
 def test_proxy_set_writes_its_url_into_the_inventory(mesosctl, hosts, monkeypatch):
     monkeypatch.setattr("mesosctl.inspection.proxy.proxy_trial.gather_answers", lambda *_: {})
-    monkeypatch.setattr("mesosctl.inspection.proxy.proxy_overrides.gather_answers", lambda run: [])
+    monkeypatch.setattr("mesosctl.inspection.proxy.proxy_overrides.gather_answers", lambda run, **_: [])
     mesosctl("proxy set http://proxy.example.com:3128 --dry-run", 2)
     assert "sesame" not in mesosctl("proxy set http://bob:sesame@proxy.example.com:3128 -y", ExitCode.USAGE).err
     assert FILE.read_text() == LISTS
