@@ -145,7 +145,7 @@ dnf_update() {
 note_broken_source() {
 	case "${noted_sources-} " in *" $2 "*) return ;; esac
 	noted_sources="${noted_sources-} $2"
-	say "$1" note "the package source $2 cannot be read; mesosctl check shows why"
+	say "$1" note "the package source $2 cannot be read (mesosctl check shows why)"
 }
 
 # with_working_sources INDEX COMMAND…: runs an installation with apt. apt keeps the list of an absent disc or a dead server,

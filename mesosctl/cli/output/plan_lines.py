@@ -127,6 +127,8 @@ def _add_detail(line: PlanLine, host: str, result: Result, own_paths: Collection
         if block[1] in line.text:
             return
         detail = f"in {block[1]}"
+    if detail == line.text:
+        return
     line.details.setdefault(detail, set()).add(host)
 
     is_own = bool(block) or any(effect.target in own_paths for effect in result.effects)

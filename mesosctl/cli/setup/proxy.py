@@ -161,7 +161,7 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
     """
     session = Session(inventory, options, uses_proxy=False)
     operation = UnsetProxy(offers_edit=is_attended() and not (yes or dry_run))
-    return session.perform(operation, ProxyView(session, diff=diff), yes=yes, dry_run=dry_run)
+    return session.perform(operation, UnsetProxyView(session, diff=diff), yes=yes, dry_run=dry_run)
 
 
 class ProxyView(ReportView[Plan, Outcome]):
@@ -183,6 +183,11 @@ class ProxyView(ReportView[Plan, Outcome]):
                 f"warning: {host_list(report.failures, 60)} may still have the previous proxy settings\n"
                 f"  → once that is fixed, repeat this command: mesosctl {report.action}"
             )
+
+
+class UnsetProxyView(ProxyView):
+    def describe_new_state(self, plan: Plan, report: Report) -> str:
+        return f"The proxy settings of {host_list(report.hosts, 40)} are back to what they were before mesosctl."
 
 
 class SetProxyView(ProxyView):

@@ -152,6 +152,7 @@ class UnsetProxy(StepsOperation):
         question = f"Remove the proxy from {path.name} too?"
         if self._may_edit_inventory(context, outcome.report) and context.events.offer(question):
             context.write_inventory(proxy_edit.without_proxy(path))
+            context.events.say(f"{path.name} no longer has a proxy.")
         elif context.cluster.proxy.configured:
             context.events.warn(
                 f"warning: {path.name} still declares the proxy\n"

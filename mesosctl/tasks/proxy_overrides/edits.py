@@ -30,9 +30,9 @@ class Action(StrEnum):
     """What an edit does to a setting. A plan prints the value before the file and the line."""
 
     DISABLE = "disable the older proxy in"
-    REPLACE = "put the new proxy into"
+    REPLACE = "put the new proxy settings into"
     EXTEND = "add the cluster's entries to no_proxy in"
-    UPDATE = "update the cluster's entries of no_proxy in"
+    UPDATE = "update mesosctl's entries of no_proxy in"
     RESTORE = "restore the older proxy in"
 
 

@@ -130,8 +130,8 @@ def test_unset_offers_the_edit_once_no_host_has_the_proxy(cli, hosts, operator):
     assert FILE.read_text() == INVENTORY + SHORT
 
     hosts["a1"].is_up = True
-    cli("proxy unset -y")
-    cli("proxy unset")
+    assert "back to what they were" in cli("proxy unset -y").out
+    assert "no longer has a proxy" in "".join(cli("proxy unset"))
     assert FILE.read_text() == INVENTORY
 
 
