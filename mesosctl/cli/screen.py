@@ -118,10 +118,13 @@ def echo(
     click.echo(text, err=err or screen.stream is sys.stderr, nl=nl, color=False if strip_colours else None)
 
 
-def echo_task_output(text: str, *, err: bool = False, nl: bool = True) -> None:
-    """Print what a task has written. Its control sequences are escaped on a terminal, which would execute them."""
+def echo_task_output(text: str, *, label: str = "", err: bool = False, nl: bool = True) -> None:
+    """Print what a task has written. Its control sequences are escaped on a terminal, which would execute them.
+
+    `label` is printed first, and keeps its colours.
+    """
     stream = sys.stderr if err else screen.stream
-    echo(text, escape=stream.isatty(), err=err, nl=nl)
+    echo(label + (printable(text) if stream.isatty() else text), err=err, nl=nl)
 
 
 def get_line_width(*, err: bool = False) -> int:

@@ -12,7 +12,7 @@ from contextlib import suppress
 import click
 
 from mesosctl.cli.connection import connection_options, id_argument
-from mesosctl.cli.screen import echo
+from mesosctl.cli.screen import echo, echo_task_output
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.causes.buffering import explain_missing_output
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -134,7 +134,7 @@ def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
             continue
         prefix = _make_label(item) if item.needs_label else ""
         for line in item.lines:
-            echo(f"{prefix}{line}", err=item.file_number > 0)
+            echo_task_output(line, label=prefix, err=item.file_number > 0)
 
 
 def _make_label(lines: LogLines) -> str:

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import click
 from click.core import ParameterSource
 
-from mesosctl.cli.common import dry_run_option
+from mesosctl.cli.common import dry_run_option, quiet_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.operations.apps.tracking import WaitOptions
 
@@ -55,7 +55,6 @@ _timeout_option = _make_seconds_option(
     "How long to wait for the deployment. The default starts over while a download makes progress.",
     minimum=0.1,
 )
-_quiet_option = click.option("-q", "--quiet", is_flag=True, help="Print only errors and warnings.")
 _wait_option = click.option(
     "--wait/--no-wait", default=True, show_default=True, help="Wait until the deployment is complete."
 )
@@ -74,7 +73,7 @@ def waiting_options(function: Function) -> Function:
         is_explicit = click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT
         return function(*args, options=WaitOptions(**wait_values, is_timeout_explicit=is_explicit), **kwargs)
 
-    decorated: Function = _timeout_option(_quiet_option(connection_options(inject)))
+    decorated: Function = _timeout_option(quiet_option(connection_options(inject)))
     return decorated
 
 

@@ -16,6 +16,7 @@ import sys
 
 import click
 
+from mesosctl.cli.aliases import GroupWithAliases
 from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, with_output_document
@@ -30,7 +31,7 @@ from mesosctl.inspection.apps.secrets import list_secrets
 from mesosctl.operations.apps.secrets import RemoveSecret, RollBackSecret, SetSecret
 
 
-@click.group(short_help="Store passwords and other secrets for apps.")
+@click.group(cls=GroupWithAliases, short_help="Store passwords and other secrets for apps.")
 def secret() -> None:
     """Store passwords and other secrets for apps.
 
