@@ -257,9 +257,16 @@ class MarathonClient:
         force: bool = False,
         replaces_definition: bool = False,
         check: StartupCheck | None = None,
+        image_of: str | None = None,
     ) -> Deployment:
-        """Change an app. Omitted fields keep their values, or get their defaults with `replaces_definition`."""
-        query = {"force": force, "partialUpdate": not replaces_definition}
+        """Change an app. Omitted fields keep their values, or get their defaults with `replaces_definition`.
+
+        For a rollback, `image_of` is the earlier version. The app then runs that version's image, even if its tag has
+        moved since.
+        """
+        query: dict[str, bool | str] = {"force": force, "partialUpdate": not replaces_definition}
+        if image_of:
+            query["imageOf"] = image_of
         return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query, check)
 
     def replace_apps(
@@ -351,7 +358,7 @@ class MarathonClient:
             server.close()
 
     def _request_change(
-        self, method: str, path: str, body: object, flags: Mapping[str, bool], check: StartupCheck | None = None
+        self, method: str, path: str, body: object, flags: Mapping[str, bool | str], check: StartupCheck | None = None
     ) -> Deployment:
         """Send a request that starts a deployment, and return that deployment.
 
@@ -451,8 +458,8 @@ def absolute(id: str) -> str:
     return "/" + id.strip("/")
 
 
-def _format_flags(flags: Mapping[str, bool]) -> dict[str, str]:
-    return {name: str(value).lower() for name, value in flags.items()}
+def _format_flags(flags: Mapping[str, bool | str]) -> dict[str, str]:
+    return {name: value if isinstance(value, str) else str(value).lower() for name, value in flags.items()}
 
 
 def _quote_id(id: str) -> str:

@@ -205,13 +205,16 @@ def update(
     force: bool,
     replaces_definition: bool = False,
     check: StartupCheck | None = None,
+    image_of: str | None = None,
 ) -> Deployment:
     """Set fields of the app or pod `spec`. With `replaces_definition`, all other fields are reset to their defaults."""
     if is_pod(spec):
         # A pod has no partial update, so the fields that stay must be sent too.
         kept_fields = {} if replaces_definition else definition_of(spec)
         return marathon.update_pod({**kept_fields, **fields, "id": spec["id"]}, force=force, check=check)
-    return marathon.update(spec["id"], fields, force=force, replaces_definition=replaces_definition, check=check)
+    return marathon.update(
+        spec["id"], fields, force=force, replaces_definition=replaces_definition, check=check, image_of=image_of
+    )
 
 
 def make_scaling_fields(spec: Spec, count: int) -> Spec:

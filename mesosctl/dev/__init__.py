@@ -276,6 +276,7 @@ def _build_arguments(folder: Path, ports: Mapping[str, int], docker_socket: str)
             "--mesos_role=marathon",
             "--mesos_authentication_principal=marathon",
             "--enable_features=task_killing,maintenance_mode",
+            "--pull_latest",
             "--volume_grace_period=60000",
             f"--secret_keys={folder}/{SECRET_KEYS_FILE}",
         ],

@@ -58,6 +58,7 @@ OWNED_MARATHON = {
     "http_port": "marathon.port",
     "limits": "marathon.limits",
     "master": "the role master",
+    "pull_latest": "tasks.pull_latest",
     "volume_grace_period": "tasks.volume_grace_period",
     "zk": "the role zookeeper and marathon.zk_path",
 }

@@ -36,7 +36,7 @@ DOWNLOAD = (
 GRACE_DEFAULT = "`3`, or with a persistent volume the inventory's `tasks.volume_grace_period` (60 from edition 3 on)"
 FORCE_PULL_MEANING = (
     "Whether to pull the image before every start, even if the agent has it. Use it for a tag that moves, such as "
-    "`latest`."
+    "`stable`."
 )
 PRIVILEGED_MEANING = (
     "Whether the container gets all capabilities and the host's devices, as with `docker run --privileged`."

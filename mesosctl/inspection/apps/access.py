@@ -50,11 +50,10 @@ class AppAccess:
         """Whether a warning says that work was lost or that data will be lost. This can happen even if the app works.
 
         Work was lost if a task was killed before it had finished shutting down. Data will be lost if the image writes
-        to a path that has no persistent volume.
+        to a path that has no persistent volume. A release counts as lost too if its image could not be pulled.
         """
-        return any(
-            warning.code in (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME) for warning in self.warnings
-        )
+        codes = (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME, WarningCode.CACHED_IMAGE)
+        return any(warning.code in codes for warning in self.warnings)
 
     @property
     def served(self) -> list[AppUrl]:

@@ -228,8 +228,11 @@ class ReleaseRequests:
         if result is RollbackResult.DESTROYED:
             self.undo_deployments.append(specs.destroy(self._marathon, present, force=True))
         elif result is not RollbackResult.KEPT:
+            version = change.before.get("version") if change.before else None
             self.undo_deployments.append(
-                specs.update(self._marathon, present, rollback_definition, force=True, replaces_definition=True)
+                specs.update(
+                    self._marathon, present, rollback_definition, force=True, replaces_definition=True, image_of=version
+                )
             )
         return result
 

@@ -20,6 +20,7 @@ from mesosctl.inspection.apps.judgement import has_unservable_labels
 from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
 from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.earlier_builds import return_to_build
 from mesosctl.operations.apps.events import (
     Advice,
     AppEvent,
@@ -172,11 +173,13 @@ def _cancel_or_restart(
     """Return a new deployment that undoes the restart, or None if the restart cannot be undone.
 
     If possible, cancel the restart's deployment, because that keeps the previous instances that still run. A finished
-    deployment cannot be cancelled. In that case restart the app again, but only if a secret has got its previous value
-    back.
+    deployment cannot be cancelled. In that case restart the app again, but only if the restart has changed the image,
+    or a secret has got its previous value back.
     """
     with suppress(NotFound):
         return marathon.cancel(restart.id)
+    if rollback := return_to_build(marathon, change.before):
+        return rollback
     if not any(secret.fate is SecretFate.RESTORED for secret in secrets):
         return None
     return specs.restart(marathon, specs.fetch_definition(marathon, change.id), force=True)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
@@ -23,6 +23,7 @@ from mesosctl.inspection.apps.kept_volumes import add_kept_volumes, describe_kep
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.operations.apps.admission import list_known_unserved, make_change
 from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.earlier_builds import get_configuration, list_earlier_builds
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
@@ -67,11 +68,16 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         """
         present = find_app_or_pod(connection, self.name)
         history = VersionHistory(connection.marathon, present)
-        version = history.find_version(self.to) if self.to else history.choose_rollback_version()
+        builds = [name for name in list_earlier_builds(connection.marathon, present.spec) if name in history.names]
+        version = (
+            history.find_version(self.to) if self.to else next(iter(builds), "") or history.choose_rollback_version()
+        )
         earlier = history.make_rollback_definition(version)
         restored = add_kept_volumes(connection.marathon, earlier, present.spec)
         kept_volume_warnings = tuple(describe_kept_volumes(earlier, restored))
         change = compare_specs(present.spec, restored, replaces_definition=True, kind=ChangeKind.ROLLBACK)
+        if builds and get_configuration(history.fetch_definition(version)) in builds:
+            change = replace(change, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
 
@@ -146,7 +152,15 @@ def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan, check: Start
         with suppress(NotFound):
             return marathon.cancel(plan.deployment_id_to_cancel)
     (change,) = plan.changes
-    return specs.update(marathon, change.before, change.after, force=plan.force, replaces_definition=True, check=check)
+    return specs.update(
+        marathon,
+        change.before,
+        change.after,
+        force=plan.force,
+        replaces_definition=True,
+        check=check,
+        image_of=plan.version,
+    )
 
 
 @frozen(kw_only=True)

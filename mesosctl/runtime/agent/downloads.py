@@ -42,6 +42,8 @@ class Download:
     """What is being downloaded, such as `image nginx:1.28`."""
     abort: Callable[[], None]
     progressed_at: float
+    answer_seconds: float | None = None
+    """A shorter limit for the server's first answer."""
     measure: Callable[[], Progress] = Progress
     """Returns the present progress. The downloader sets this when its turn has come."""
     progress: Progress = field(default_factory=Progress)
@@ -70,10 +72,14 @@ class Downloads:
         self._timer: Timer | None = None
 
     @asynccontextmanager
-    async def watch(self, container_id: str, subject: str) -> AsyncIterator[Download]:
+    async def watch(
+        self, container_id: str, subject: str, answer_seconds: float | None = None
+    ) -> AsyncIterator[Download]:
         """Watch the download that the block makes for an executor's container. Raises DownloadStalled."""
         deadline = asyncio.timeout(None)
-        download = Download(container_id, subject, lambda: deadline.reschedule(0), self._clock.monotonic())
+        download = Download(
+            container_id, subject, lambda: deadline.reschedule(0), self._clock.monotonic(), answer_seconds
+        )
         try:
             async with deadline:
                 self._active.append(download)
@@ -114,6 +120,8 @@ class Downloads:
         self._report()
 
     def _get_stall_limit(self, download: Download) -> float:
+        if download.answer_seconds and download.progress.phase is Phase.CONNECTING:
+            return min(download.answer_seconds, self._stall_seconds)
         return self._stall_seconds * (_UNPACKING_FACTOR if download.progress.phase is Phase.UNPACKING else 1)
 
     def _report(self) -> None:

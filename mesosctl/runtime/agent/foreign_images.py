@@ -13,9 +13,9 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.image_origins import shows_registry_origin
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
-from mesosctl.runtime.docker.engine import split_image
 from mesosctl.runtime.docker.wrong_processor import is_foreign
 
 log = logging.getLogger(__name__)
@@ -52,10 +52,5 @@ class ForeignImages:
         is_pinned_by_digest = "@" in name
         if image.id not in self.failed or is_pinned_by_digest:
             return False
-        if self._pulled.get(name) == image.id:
-            return True
-
-        # It may have been pulled by hand. A digest shows that, except in containerd's store, where all have one.
-        repositories = {digest.partition("@")[0] for digest in image.repo_digests}
-        repository = split_image(name)[0].removeprefix("docker.io/").removeprefix("library/")
-        return not engine.has_containerd_store and repository in repositories
+        # It may also have been pulled by hand.
+        return self._pulled.get(name) == image.id or shows_registry_origin(name, image, engine)

@@ -30,6 +30,7 @@ from msgspec import field
 
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.image_origins import get_repository
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.protocol.basics import FrameworkID
@@ -109,30 +110,39 @@ class ImagePruner:
             self._record.frameworks[framework.name] = framework.id.value
 
     @asynccontextmanager
-    async def use_image(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
+    async def use_image(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[list[str]]:
         """Wrap this around the lookup or pull of the image `name` for a launch. Raises EngineError.
 
         While the block runs, `prune` removes nothing. Afterwards, the image's entry in the record is updated with the
-        time of this use, with `name`, and with the launching framework.
+        time of this use, with `name`, and with the launching framework. The block gets a list with `name`, to which it
+        can add the id of an image that the framework may later ask for by that id.
         """
         async with self._removing:  # wait for a removal in progress
             self._launches_in_progress += 1
         try:
-            yield
-
-            image = await self._engine.inspect_image(name) if self._retention else None
-            if image and (pulled := self._record.images.get(image.id)):
-                # The name of the launching framework, if it can be asked. Otherwise the set is empty.
-                frameworks_to_ask = {
-                    framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
-                }
-                pulled.used_at = self._now()
-                if name not in pulled.names or not frameworks_to_ask <= pulled.frameworks:
-                    pulled.names.add(name)
-                    pulled.frameworks |= frameworks_to_ask
-                    self._save()
+            names = [name]
+            yield names
+            for used_name in names if self._retention else ():
+                await self._record_use(used_name, framework_id)
         finally:
             self._launches_in_progress -= 1
+
+    async def _record_use(self, name: str, framework_id: FrameworkID | None) -> None:
+        image = await self._engine.inspect_image(name)
+        if image and (pulled := self._record.images.get(image.id)):
+            # The name of the launching framework, if it can be asked. Otherwise the set is empty.
+            frameworks_to_ask = {
+                framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
+            }
+            pulled.used_at = self._now()
+            if name not in pulled.names or not frameworks_to_ask <= pulled.frameworks:
+                pulled.names.add(name)
+                pulled.frameworks |= frameworks_to_ask
+                self._save()
+
+    def has_pulled(self, name: str, id: str) -> bool:
+        """Return whether the record shows that the agent has pulled this image from the repository of `name`."""
+        return get_repository(name) in map(get_repository, _pulled_tags(self._record.images.get(id)))
 
     @asynccontextmanager
     async def record_pull(self, name: str) -> AsyncIterator[None]:

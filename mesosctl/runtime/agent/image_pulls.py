@@ -6,10 +6,12 @@ import asyncio
 import logging
 import time
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AbstractAsyncContextManager
 
 from mesosctl.runtime.agent.containerizer.login import find_login, find_task_login
 from mesosctl.runtime.agent.downloads import Download, Downloads
 from mesosctl.runtime.agent.foreign_images import ForeignImages
+from mesosctl.runtime.agent.image_origins import ImageOrigins
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.private_images import PrivateImages
 from mesosctl.runtime.agent.records import ExecutorRecord, LaunchError
@@ -53,6 +55,7 @@ class ImagePulls:
 
         self.timings = Timings()
         self.foreign_images = ForeignImages(flags.work_dir)
+        self.origins = ImageOrigins(flags.work_dir)
         self._slots = Shares(PULLS)
         self._private_images = PrivateImages(flags.work_dir) if flags.private_images else None
 
@@ -78,17 +81,26 @@ class ImagePulls:
             return None
         return image
 
-    async def pull(self, name: str, executor: ExecutorRecord, *, if_missing: bool = False) -> None:
+    async def pull(
+        self, name: str, executor: ExecutorRecord, *, if_missing: bool = False, answer_seconds: float | None = None
+    ) -> None:
         """Pull an image as soon as the executor's app has a free slot.
 
-        With `if_missing`, nothing is pulled if another task has pulled the image in the meantime.
+        With `if_missing`, nothing is pulled if another task has pulled the image in the meantime. `answer_seconds`
+        shortens the wait for the registry's first answer.
         """
         async with (
-            self._downloads.watch(executor.container_id, f"image {name}") as download,
+            self.watch(name, executor, answer_seconds) as download,
             self._slots.take_slot(owner_of(executor)),
         ):
             if not (if_missing and await self.find_cached(name, executor)):
                 await self._pull_and_record(name, executor, download)
+
+    def watch(
+        self, name: str, executor: ExecutorRecord, answer_seconds: float | None = None
+    ) -> AbstractAsyncContextManager[Download]:
+        """Return a context in which the executor counts as downloading this image."""
+        return self._downloads.watch(executor.container_id, f"image {name}", answer_seconds)
 
     async def _replace_foreign_image(self, name: str, executor: ExecutorRecord, cached: ImageSummary) -> None:
         """Try to replace a cached image that has failed because it is for another processor."""
@@ -128,6 +140,7 @@ class ImagePulls:
 
         if (image := await self._engine.inspect_image(name)) is None:
             return
+        self.origins.record_pull(name, image)
         self.foreign_images.record_pull(name, image)
         if self._private_images:
             if has_own_credentials:

@@ -17,6 +17,7 @@ from itertools import chain
 import msgspec
 
 from mesosctl.runtime.clock import Timer
+from mesosctl.runtime.image_requests import UsedImage
 from mesosctl.runtime.protocol.basics import FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
@@ -151,6 +152,8 @@ class ExecutorRecord:
     """The registration timeout, or the grace period of a shutdown."""
     download: str | None = None
     """What is being downloaded for the container before it can start, such as `image nginx:1.28`."""
+    used_image: UsedImage | None = None
+    """The image that was chosen for a moving tag. It is reported in the statuses of the running task."""
     ending: Ending | None = None
     """Why the container is being destroyed, if that is known."""
 

@@ -24,6 +24,7 @@ from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState
 from mesosctl.runtime.agent.updates import Forward, StatusUpdates
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.image_requests import with_image_label
 from mesosctl.runtime.protocol.basics import AgentID, ContainerID, ExecutorID, FrameworkID, Label, Labels, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerStatus, NetworkInfo
@@ -167,6 +168,8 @@ class TaskRegistry:
         if not self.updates.is_new(framework.info_id, status):
             return
 
+        if executor.used_image and status.state is TaskState.TASK_RUNNING:
+            status = replace(status, labels=with_image_label(status.labels, executor.used_image))
         if self.is_host_stopping:
             status = _adjust_for_host_shutdown(status, framework)
         reason = f" ({status.message})" if status.message else ""

@@ -75,6 +75,8 @@ class ContainerSettings(msgspec.Struct, frozen=True):
     cpus: float
     mem: float
     """In MB."""
+    image: str | None = None
+    """The name or id of the image to run, instead of the name in the task."""
     enable_cfs: bool = False
     """Whether `cpus` is also a hard limit (a CFS quota), and not only a weight."""
     binds: tuple[str, ...] = ()
@@ -177,7 +179,7 @@ def build_create_request(
     volumes = [_format_volume(volume, settings) for volume in container.volumes]
 
     body: Json = {
-        "Image": docker.image,
+        "Image": settings.image or docker.image,
         "Env": [f"{name}={value}" for name, value in variables.items()],
         "Labels": {LABEL_AGENT: settings.agent_work_dir},
         "Volumes": {path: {} for path in volumes if ":" not in path},

@@ -356,6 +356,9 @@ class MarathonFlags(Flags):
     min_revive_offers_interval: int | None = optional(
         INTEGER, "Minimum time between two requests for declined offers. By default it adapts to their cost."
     )
+    pull_latest: bool = flag(
+        SWITCH, "false", "Pull an image with the tag latest, or without a tag, when its app is deployed or restarted."
+    )
     reconciliation_initial_delay: int = flag(
         INTEGER, "15000", "Delay before tasks are first reconciled with the master."
     )

@@ -70,6 +70,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The time after which an unanswered kill is repeated."""
     volume_grace_period: float | None = None
     """The grace period of apps and pods with persistent volumes that do not set their own."""
+    pull_latest: bool = False
+    """Whether a release pulls an image with a moving tag again; see `core/image_pins.py`."""
     max_deployments: int = 100
     max_instances_per_offer: int | None = None
     """How many instances are launched from one offer at most. None means as many as fit."""
@@ -129,6 +131,7 @@ def make_core_options(flags: MarathonFlags) -> Options:
         kill_chunk=flags.kill_chunk_size,
         kill_retry=flags.kill_retry_timeout / 1000,
         volume_grace_period=None if flags.volume_grace_period is None else flags.volume_grace_period / 1000,
+        pull_latest=flags.pull_latest,
         max_deployments=flags.max_running_deployments,
         max_instances_per_offer=max_instances,
         gpu_policy=flags.gpu_scheduling_behavior,

@@ -49,7 +49,7 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
 
 def _build_task_flags(tasks: TaskLimits) -> dict[str, str]:
     """Return the bundled Marathon's flags for the inventory's section `tasks`."""
-    flags = {}
+    flags = {"pull_latest": ""} if tasks.pull_latest else {}
     if (seconds := parse_duration_seconds(tasks.volume_grace_period or "")) is not None:
         flags["volume_grace_period"] = str(max(1, round(seconds * 1000)))
     return flags

@@ -34,6 +34,7 @@ from mesosctl.runtime.agent.environment import parse_configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.image_pulls import ImagePulls
+from mesosctl.runtime.agent.moving_tags import MovingTags
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
@@ -59,6 +60,7 @@ from mesosctl.runtime.docker.image_accounts import ImageAccounts, read_accounts
 from mesosctl.runtime.docker.wrong_processor import find_unrunnable_image
 from mesosctl.runtime.executor.docker import build_task_request
 from mesosctl.runtime.flags.agent import AgentFlags
+from mesosctl.runtime.image_requests import ImageMode, ImageRequest, read_image_label
 from mesosctl.runtime.names.published import read_container_resolver
 from mesosctl.runtime.posix_acl import grant_read_access
 from mesosctl.runtime.process.control_groups import find_container_group, read_memory_statistics
@@ -126,6 +128,7 @@ class DockerContainerizer:
         self._pulls = ImagePulls(
             flags, self.engine, self.images, downloads, self._engine_info, lambda: make_room(self.garbage.image_store)
         )
+        self._moving_tags = MovingTags(self._pulls, self.images, self._engine_info)
 
         self._pending: set[asyncio.Task[None]] = set()
         """Calls to the engine that are running in the background."""
@@ -172,12 +175,11 @@ class DockerContainerizer:
                 variables[CUSTOM_EXECUTOR_VARIABLE] = encode(executor.info).decode()
                 build_create_request(settings, container, executor.info.command or CommandInfo(shell=False))
 
-            docker = get_docker_info(container)
-            async with self.images.use_image(docker.image, executor.info.framework_id):
-                await self._pulls.ensure_image(docker, executor)
+            image = await self._provide_image(get_docker_info(container), executor)
+            settings = msgspec.structs.replace(settings, image=image)
 
             if container.type is ContainerInfo.Type.MESOS:
-                settings = await self._with_mesos_defaults(settings, docker.image, executor.user)
+                settings = await self._with_mesos_defaults(settings, image, executor.user)
             settings = await self._prepare_user(settings, container, executor)
             open_files = await asyncio.to_thread(choose_open_files_limit, self._flags.docker_socket)
             settings = msgspec.structs.replace(settings, open_files=open_files)
@@ -186,6 +188,23 @@ class DockerContainerizer:
             raise LaunchError(str(error)) from None
 
         self._fork_server.launch(SpawnRequest(executor.container_id, executor.directory, variables))
+
+    async def _provide_image(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> str:
+        """Pull the executor's image if necessary, and return the name or id with which to create its container."""
+        task = next(executor.tasks(), None)
+        request = read_image_label(task.info.labels, ImageRequest) if task else None
+        async with self.images.use_image(docker.image, executor.info.framework_id) as names:
+            if request is None or docker.force_pull_image:
+                await self._pulls.ensure_image(docker, executor)
+                return docker.image
+
+            used = executor.used_image = await self._moving_tags.choose_image(docker, request, executor)
+            names.append(used.id)
+            # `docker ps` shows what is returned here, so prefer the name. But another app may pull the tag at any
+            # moment, which must not affect a task that asks for one particular image.
+            tagged = await self.engine.inspect_image(docker.image)
+            follows_tag = request.mode in (ImageMode.CACHED, ImageMode.REFRESH)
+            return docker.image if follows_tag and tagged and tagged.id == used.id else used.id
 
     def _make_basic_settings(self, executor: ExecutorRecord) -> ContainerSettings:
         """Return the basic settings of an executor's container: name, limits, mounts and variables.
@@ -272,7 +291,7 @@ class DockerContainerizer:
         if os.geteuid() != ROOT.uid or not needs_image_accounts:
             return settings
 
-        accounts = await read_accounts(self.engine, docker.image, settings)
+        accounts = await read_accounts(self.engine, settings.image or docker.image, settings)
         if preferred_user is not None:
             settings = msgspec.structs.replace(
                 settings, user=str(self._choose_unprivileged_user(preferred_user, accounts, executor))
@@ -592,12 +611,13 @@ def _read_memory_details(inspection: Json | None, reported: Json) -> Json:
 
 
 def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, str]:
-    """Return the names of the executors' images, by container id."""
+    """Return the names or ids of the executors' images, by container id."""
     images = {}
     for executor in executors():
         if executor.info.container and runs_in_docker(executor.info.container):
             with suppress(ValueError):  # the container has no image, so its launch will fail
-                images[executor.container_id] = get_docker_info(executor.info.container).image
+                name = get_docker_info(executor.info.container).image
+                images[executor.container_id] = executor.used_image.id if executor.used_image else name
     return images
 
 

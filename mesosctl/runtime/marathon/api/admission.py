@@ -54,6 +54,7 @@ from mesosctl.shared.marathon_model import (
     ValidationError,
     Violation,
     assign_service_ports,
+    config_version,
     same_config,
     secret_sources,
 )
@@ -257,11 +258,30 @@ class TreeAdmission:
 
     def _plan_update(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
         """Plan the deployment from the old tree to the new one. Raise ValidationError if the change exceeds a limit."""
-        planned = self._context.marathon.plan_update(
-            old, new, restart=_find_restart_ids(edits), startup_check=self._startup_check
-        )
+        restart_ids, image_sources = _find_restart_ids(edits), self._find_image_sources(edits)
+        for id, configuration in image_sources.items():
+            # The earlier version may differ only in the image that its tag referred to.
+            if (spec := find_spec(old, id)) and self._context.marathon.images.has_other_image(spec, configuration):
+                restart_ids.add(id)
+
+        planned = self._context.marathon.plan_update(old, new, restart=restart_ids, startup_check=self._startup_check)
         _raise_if_violated(change_excess(old, planned.deployment.target, self._context.setup.limits))
-        return planned
+        return planned._replace(image_sources=image_sources)
+
+    def _find_image_sources(self, edits: Sequence[Edit]) -> dict[str, str]:
+        """Return the configuration whose image an app must run again, for each app that the edits roll back.
+
+        A client rolls an app back by sending only the earlier `version`. Or it sends the earlier definition, and names
+        its version in the query parameter `imageOf`.
+        """
+        sources = {}
+        for edit in edits:
+            if edit.kind == "app" and isinstance(edit.raw, dict):
+                is_only_version = set(edit.raw) == {"id", "version"}
+                version = edit.raw["version"] if is_only_version else self._request.query.get("imageOf")
+                if isinstance(version, str) and (earlier := self._context.archive.app_at(edit.id, version)):
+                    sources[edit.id] = config_version(earlier)
+        return sources
 
     def _create_draft(self, root: Group) -> TreeDraft:
         return TreeDraft(root, self._context.setup, self._context.archive, self._context.flags.max_apps)

@@ -19,6 +19,7 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
 from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
+from mesosctl.runtime.marathon.api.image_warnings import list_image_warnings
 from mesosctl.runtime.marathon.api.names import NameRoutes
 from mesosctl.runtime.marathon.api.real_use import measure_instances
 from mesosctl.runtime.marathon.api.task_listeners import fetch_task_listeners
@@ -61,6 +62,7 @@ class OverviewRoutes:
             *_warn_of_rolled_back_secrets(marathon, spec),
             *list_task_warnings(marathon, spec),
             *marathon.startup.list_warnings(spec.id),
+            *list_image_warnings(marathon, spec),
         )
 
         overview = AppOverview(
@@ -69,6 +71,7 @@ class OverviewRoutes:
             vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in dns.vips),
             volumes=tuple(_list_volumes(marathon, spec)),
             warnings=tuple(dict.fromkeys(warnings)),
+            earlier_builds=tuple(pin.configuration for pin in marathon.images.list_earlier_builds(spec)),
         )
         return make_json_response(request, overview)
 

@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.forecast import forecast_lack_of_room
+from mesosctl.runtime.marathon.api.image_warnings import warn_of_cached_image
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
 from mesosctl.runtime.marathon.api.task_warnings import predict_task_warnings, warn_of_short_grace
 from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
@@ -92,9 +93,10 @@ class VerdictRoutes:
             if spec := find_spec(new_root, id):
                 review.warnings += predict_task_warnings(self._context.marathon, spec)
 
-        # Would restarted instances have enough time to save their data?
+        # Would restarted instances have enough time to save their data, and get the latest image?
         for spec in filter(None, (find_spec(new_root, id) for id in sorted(restarted_ids))):
             review.warnings += warn_of_short_grace(self._context.marathon, spec)
+            review.warnings += warn_of_cached_image(self._context.marathon, find_spec(old_root, spec.id), spec)
 
         # What would the loss of a host do to an app that must run only once?
         for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids, *map(read_id, change.apps)}):

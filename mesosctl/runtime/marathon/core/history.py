@@ -17,7 +17,15 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.effects import HistoryChanged, MarathonEffects
-from mesosctl.runtime.marathon.core.structs import AppHistory, Goal, HistoryEvent, Instance, InstanceTask, TaskPlace
+from mesosctl.runtime.marathon.core.structs import (
+    AppHistory,
+    Goal,
+    HistoryEvent,
+    ImagePin,
+    Instance,
+    InstanceTask,
+    TaskPlace,
+)
 from mesosctl.shared.marathon_model import Pod, format_version
 
 MAX_CHANGES = 100
@@ -148,7 +156,7 @@ class Histories:
 
         # Store a shutdown at once. This Marathon may run on the same host, and may be stopped next.
         if kind is EventKind.SHUTDOWN:
-            self._store([instance.app_id])
+            self.store([instance.app_id])
         else:
             self._save_soon(instance.app_id)
 
@@ -201,6 +209,10 @@ class Histories:
             ended = (*history.ended, *places)[-kept_count:]
             self._apps[instance.app_id] = _replace(history, ended=ended)
 
+    def set_images(self, app_id: str, images: tuple[ImagePin, ...]) -> None:
+        """Replace an app's image pins. They are stored along with the app's next event, or by `store`."""
+        self._apps[app_id] = _replace(self.get_history(app_id), images=images)
+
     def _save_soon(self, app_id: str) -> None:
         """Store the app's history now. If there was a recent write, wait for the next periodic write instead."""
         self._unsaved.add(app_id)
@@ -211,10 +223,10 @@ class Histories:
         """Store the unsaved histories, and repeat that every `WRITE_INTERVAL_SECONDS` until none is left."""
         self._is_pausing = bool(self._unsaved)
         if self._unsaved:
-            self._store(sorted(self._unsaved))
+            self.store(sorted(self._unsaved))
             self._clock.after(WRITE_INTERVAL_SECONDS, self._save_periodically)
 
-    def _store(self, app_ids: Sequence[str]) -> None:
+    def store(self, app_ids: Sequence[str]) -> None:
         self._unsaved.difference_update(app_ids)
         self._effects.persist([HistoryChanged(app_id, self._apps[app_id]) for app_id in app_ids], lambda: None)
 

@@ -83,8 +83,8 @@ from mesosctl.runtime.marathon.core.task_info import make_task_info
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
-from mesosctl.runtime.protocol.tasks import TaskGroupInfo
-from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
+from mesosctl.runtime.protocol.tasks import TaskGroupInfo, TaskInfo
+from mesosctl.shared.marathon_model import App, Pod, RunSpec, config_version
 
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
@@ -193,6 +193,8 @@ class Launcher:
         """The ids of the apps that could not use an offer because a secret was unavailable."""
         self.matcher = Matcher(options, random)
         self.downloads = Downloads(options, clock)
+        self.add_image_request: Callable[[TaskInfo, App], TaskInfo] = lambda task, app: task
+        """Tells the agent which image to run for a moving tag. Marathon sets this; see `image_pins.py`."""
         self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers, self.downloads)
         self.faults = Faults(clock)
         """Catches the exceptions of each app, so that a broken app does not affect the other apps."""
@@ -799,6 +801,7 @@ class Launcher:
             return _Operation(type=_Operation.Type.LAUNCH_GROUP, launch_group=group)
 
         task = make_task_info(spec, instance.task_id, match, self._options, secrets, hostname_at_launch(instance, spec))
+        task = self.add_image_request(task, spec)
         if is_checked_early:
             task = ask_for_early_check(task)
         return _Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((task,)))

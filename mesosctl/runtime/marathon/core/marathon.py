@@ -50,6 +50,7 @@ from mesosctl.runtime.marathon.core.giving_way import GivingWay
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
+from mesosctl.runtime.marathon.core.image_pins import ImagePins
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
@@ -124,6 +125,8 @@ class PlannedUpdate(NamedTuple):
     """The apps and the pods of the new tree, by id."""
     rolled_back: Collection[str]
     """The ids of the apps that this update rolls back to an earlier definition."""
+    image_sources: Mapping[str, str] = {}
+    """For each app that must run the image of an earlier configuration again, the version of that configuration."""
 
 
 class Marathon:
@@ -174,6 +177,8 @@ class Marathon:
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
+        self.images = ImagePins(options, self.history, self._instances)
+        self._launcher.add_image_request = self.images.add_request
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
         self.startup = StartupChecks(clock, self.ports, self.crashes, self._reconcile_now)
 
@@ -547,6 +552,7 @@ class Marathon:
         """Apply a task's status update. The update is acknowledged to the master once its consequences are stored."""
         self.agents.note_task_status(status.task_id.value)
         if not self.jobs.handle_status(status):
+            self.images.note_status(status)
             self._lifecycle.handle_status(status)
         self._queue.run_soon()
 
@@ -651,6 +657,7 @@ class Marathon:
             self._launcher.faults.forget(app_id)
         if deployment.steps:
             self._deployments.add(deployment)
+        self.images.on_update(deployment.affected, old_specs, self._specs, planned.image_sources)
         history += history_changes.make_start_events(deployment, old_specs, self._specs, planned.rolled_back, now, by)
         self._effects.persist(
             [*planned.changes, *self.history.add(history)], lambda: self._begin_deployment(deployment)

@@ -42,7 +42,8 @@ class _Config(msgspec.Struct, frozen=True, rename="pascal"):
 
 
 class _Inspection(msgspec.Struct, frozen=True, rename="pascal"):
-    config: _Config
+    config: _Config = _Config()
+    image: str = ""
 
 
 def has_lasting_hostname(app: RunSpec) -> bool:
@@ -50,7 +51,7 @@ def has_lasting_hostname(app: RunSpec) -> bool:
 
     A container has no host name of its own if it shares a network or UTS namespace with the host or another container.
     """
-    if not (app.resident and isinstance(app, App) and _get_image(app)):
+    if not (app.resident and isinstance(app, App) and get_image(app)):
         return False
     network = _get_docker_parameter(app, "net", "network") or app.network
     return network != "host" and not network.startswith("container:") and not _get_docker_parameter(app, "uts")
@@ -100,12 +101,10 @@ def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[
     still mounts an anonymous volume at `/var/lib/db`. A mount at `/var/lib/db/data` counts as covering the path,
     because the app's author has chosen which part to keep.
     """
-    if not (isinstance(app, App) and _get_image(app)):
+    if not (isinstance(app, App) and get_image(app)):
         return []
 
-    configs = (
-        _read_container_config(instance) for instance in instances if _get_image(instance.app) == _get_image(app)
-    )
+    configs = (_read_container_config(instance) for instance in instances if get_image(instance.app) == get_image(app))
     declared = next((config.volumes for config in configs if config.volumes), {})
 
     mounted = [PurePosixPath(path) for path in _list_mount_points(app)]
@@ -135,7 +134,7 @@ def _list_mount_points(app: App) -> list[str]:
     return paths
 
 
-def _get_image(app: RunSpec) -> str | None:
+def get_image(app: RunSpec) -> str | None:
     return app.container.docker.image if isinstance(app, App) and app.container and app.container.docker else None
 
 
@@ -147,11 +146,21 @@ def _get_docker_parameter(app: RunSpec, *keys: str) -> str | None:
     return next((parameter.value for parameter in reversed(docker.parameters) if parameter.key in keys), None)
 
 
+def read_image_id(instance: Instance) -> str:
+    """Return the id of the image that the instance's container runs, or "" if it is unknown."""
+    id = _read_inspection(instance).image
+    return id if re.fullmatch("sha256:[0-9a-f]{64}", id) else ""
+
+
 def _read_container_config(instance: Instance) -> _Config:
-    """Return the container's configuration from the task's status, or an empty `_Config` if the status has none."""
+    return _read_inspection(instance).config
+
+
+def _read_inspection(instance: Instance) -> _Inspection:
+    """Return the container's description from the task's status, or an empty one if the status has none."""
     data = instance.task.status.data if instance.task and instance.task.status else None
     try:
-        return msgspec.json.decode(data or b"", type=tuple[_Inspection])[0].config
+        return msgspec.json.decode(data or b"", type=tuple[_Inspection])[0]
     except (msgspec.MsgspecError, UnicodeDecodeError):
         # The task is not running, or has a custom executor that does not attach the output of `docker inspect`.
-        return _Config()
+        return _Inspection()

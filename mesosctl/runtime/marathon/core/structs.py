@@ -21,6 +21,7 @@ from enum import StrEnum
 import msgspec
 from msgspec import field
 
+from mesosctl.runtime.image_requests import ImageMode, UsedImage
 from mesosctl.runtime.marathon.core.job_structs import StoredJobs
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute
@@ -510,6 +511,20 @@ class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     first_at: float | None = None
 
 
+class ImagePin(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
+    """The image that one configuration of an app with a moving tag runs; see `image_pins.py`."""
+
+    configuration: str
+    """The version of the definition. Any change except scaling begins a new configuration, and so does a restart."""
+    mode: ImageMode
+    image: UsedImage = UsedImage()
+    """The image that has run. Until the mode is PINNED, it is the image of the previous configuration, if any."""
+    before_restart: str = ""
+    """If a restart has made this configuration, the configuration that it replaced."""
+    before_change: str = ""
+    """The last configuration that had another definition."""
+
+
 class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The history of an app or a pod. Each list has the oldest entry first."""
 
@@ -519,6 +534,7 @@ class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """Events that concern the app's instances."""
     ended: tuple[TaskPlace, ...] = ()
     """Where the app's most recently ended tasks ran, so that their logs can be found."""
+    images: tuple[ImagePin, ...] = ()
 
 
 class Snapshot(msgspec.Struct, frozen=True):

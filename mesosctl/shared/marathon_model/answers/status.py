@@ -158,6 +158,8 @@ class WarningCode(StrEnum):
     SECRET_ROLLED_BACK = "secret-rolled-back"
     GRACE_EXCEEDED = "grace-exceeded"
     """Since the last change, a task had to be killed because it did not stop in time."""
+    CACHED_IMAGE = "cached-image"
+    """An instance with a tag such as `latest` runs a cached image, because the wanted image could not be pulled."""
     UNCOVERED_VOLUME = "uncovered-volume"
     """An app has no volume at a path that its Docker image declares as a `VOLUME`."""
 
@@ -197,3 +199,5 @@ class AppOverview(_Answer, frozen=True, kw_only=True):
     """The app's virtual IPs, each as `name:port`."""
     volumes: tuple[InstanceVolume, ...] = ()
     warnings: tuple[AppWarning, ...] = ()
+    earlier_builds: tuple[str, ...] = ()
+    """The versions that had the present definition, but ran another image under its tag, the newest first."""

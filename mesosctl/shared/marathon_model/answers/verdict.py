@@ -109,6 +109,8 @@ class Code(StrEnum):
     """A secret that other accounts of the agent's host can read."""
     ABRUPT_STOP = "abrupt-stop"
     """A program that would be killed without its grace period."""
+    CACHED_IMAGE = "cached-image"
+    """A release will not pull a tag such as `latest` again."""
     SHORT_GRACE = "short-grace"
     """An app with a persistent volume has only the executor's three seconds to stop."""
     VOLUME_OWNER = "volume-owner"

@@ -144,7 +144,7 @@ export async function applyVersion(app, { id, kind, spec }, other, words) {
         await change("PUT", podPath(id), { body: { ...definition(other), scaling }, force });
       } else {
         const { instances } = (await read(appPath(id))).app;
-        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false }, force });
+        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false, imageOf: other.version }, force });
       }
       app.say(`Rolling ${id} back to ${words}.`);
       location.hash = linkTo({ id, kind });

@@ -1,0 +1,61 @@
+"""Tells the cached images that came from a registry from those that were loaded from a file or built on the host."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.atomic_files import write_durably
+from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
+from mesosctl.runtime.docker.engine import split_image
+
+log = logging.getLogger(__name__)
+
+RECORD_FILE = f"{META}/images.origins"
+_MAX_RECORDS = 2000
+
+
+class ImageOrigins:
+    """Remembers which images this agent has pulled, and from which repositories."""
+
+    def __init__(self, work_dir: str) -> None:
+        self._path = Path(work_dir, RECORD_FILE)
+        self._pulls: list[str] = []
+        """Each pull as `REPOSITORY@ID`, the oldest first."""
+        with suppress(OSError, msgspec.MsgspecError):
+            self._pulls = msgspec.json.decode(self._path.read_bytes(), type=list[str])
+
+    def record_pull(self, name: str, image: ImageSummary) -> None:
+        if self.was_pulled_here(name, image):
+            return
+        self._pulls = [*self._pulls, f"{get_repository(name)}@{image.id}"][-_MAX_RECORDS:]
+        try:
+            write_durably(self._path, msgspec.json.encode(self._pulls))
+        except OSError as error:
+            log.warning("Cannot write %s: %s", self._path, error)
+
+    def was_pulled_here(self, name: str, image: ImageSummary) -> bool:
+        return f"{get_repository(name)}@{image.id}" in self._pulls
+
+
+def get_repository(name: str) -> str:
+    """Return an image's name without its tag, as the engine spells it."""
+    return split_image(name)[0].removeprefix("docker.io/").removeprefix("library/")
+
+
+def find_digest(name: str, image: ImageSummary) -> str:
+    """Return the digest of an image in the repository of `name`, or "" if it has none."""
+    references = (reference.partition("@") for reference in image.repo_digests)
+    return next((digest for repository, _, digest in references if repository == get_repository(name)), "")
+
+
+def shows_registry_origin(name: str, image: ImageSummary, engine: EngineInfo) -> bool:
+    """Return whether the engine itself shows that an image came from the registry of `name`.
+
+    A digest shows that, except in containerd's store, where all images have one.
+    """
+    return not engine.has_containerd_store and bool(find_digest(name, image))

@@ -1,0 +1,59 @@
+"""Warns if an app with a moving tag, such as `latest`, may not run the image that was last pushed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from mesosctl.runtime.marathon.core.image_pins import find_moving_tag, read_used_image
+from mesosctl.runtime.marathon.core.marathon import Marathon
+from mesosctl.runtime.marathon.core.structs import Condition
+from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
+
+_FORCE_PULL = "set container.docker.forcePullImage"
+
+
+def warn_of_cached_image(marathon: Marathon, old: RunSpec | None, new: RunSpec) -> Iterator[Finding]:
+    """Yield a dry run's warning if a release restarts an app with the same moving tag, without pulling it again."""
+    name = find_moving_tag(new)
+    if name is None or old is None or find_moving_tag(old) != name:
+        return
+
+    if not marathon.images.is_enabled:
+        message = f"agents that have {name} will not pull it again, so the app may keep running the old code"
+        fix = f"use a new tag for each release, or {_FORCE_PULL}"
+        if not (marathon.options.apache_mesos or new.resident):
+            fix += ", or tasks.pull_latest in the inventory"
+        yield Finding(Code.CACHED_IMAGE, new.id, "/", message, fix)
+    elif new.resident:
+        pin = marathon.images.find(old.id, config_version(old))
+        # An image without a digest was loaded from a file, so there is nothing to pull.
+        if pin is None or pin.image.digest:
+            message = f"{name} will not be pulled again, because a newer image could convert the data in its volume"
+            yield Finding(Code.CACHED_IMAGE, new.id, "/", message, f"to update it, name a version, or {_FORCE_PULL}")
+
+
+def list_image_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    """Yield a warning for an app's overview if its instances run an image that may be outdated, or different images."""
+    pin = marathon.images.find(spec.id, config_version(spec))
+    if pin is None:
+        return
+
+    name, problem, other_hosts = find_moving_tag(spec), pin.image.problem, set()
+    for instance in marathon.instances(spec.id):
+        is_current = instance.condition is Condition.RUNNING and config_version(instance.app) == pin.configuration
+        if is_current and instance.agent and (used := read_used_image(instance)):
+            problem = problem or used.problem
+            if not used.is_same(pin.image):
+                other_hosts.add(instance.agent.host)
+
+    fix = f"once all agents can get the image, run: mesosctl app restart {spec.id}"
+    if other_hosts:
+        message = f"its instances on {min(other_hosts)} run another build of {name} than the others"
+        yield AppWarning(
+            code=WarningCode.CACHED_IMAGE, message=f"{message}: {problem}" if problem else message, fix=fix
+        )
+    elif problem:
+        message = f"it runs a cached copy of {name}, which may be outdated: {problem}"
+        yield AppWarning(code=WarningCode.CACHED_IMAGE, message=message, fix=fix)
