@@ -18,6 +18,7 @@ import click
 from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, echo, text_hidden_by
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory.find import find_inventory
+from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.frozen import frozen
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -329,3 +330,9 @@ def print_table(rows: Sequence[tuple[str, ...]], *, optional: Sequence[str] = ()
 
     for line in format_columns(rows, optional=optional, ends_with_text=ends_with_text):
         echo(line)
+
+
+def mark_default_timeout(context: click.Context, parameter: click.Parameter, seconds: float) -> float:
+    """Return the value of a --timeout option, as a `DefaultTimeout` if the user has not given the option."""
+    is_default = context.get_parameter_source(parameter.name or "") is click.core.ParameterSource.DEFAULT
+    return DefaultTimeout(seconds) if is_default else seconds

@@ -12,9 +12,8 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 import click
-from click.core import ParameterSource
 
-from mesosctl.cli.common import dry_run_option, quiet_option
+from mesosctl.cli.common import dry_run_option, mark_default_timeout, quiet_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.operations.apps.tracking import WaitOptions
 
@@ -33,8 +32,8 @@ rollback_option = click.option(
 )
 
 
-def _make_seconds_option(name: str, default: float, help: str, minimum: float = 0) -> Callable[[Any], Any]:
-    seconds = click.FloatRange(min=minimum)
+def _make_seconds_option(name: str, default: float, help: str) -> Callable[[Any], Any]:
+    seconds = click.FloatRange(min=0)
     return click.option(name, type=seconds, default=default, show_default=True, metavar="SECONDS", help=help)
 
 
@@ -49,11 +48,14 @@ stable_option = _make_seconds_option(
     _DEFAULTS.stable,
     "How long the new instances must keep running before the deployment counts as successful.",
 )
-_timeout_option = _make_seconds_option(
+_timeout_option = click.option(
     "--timeout",
-    _DEFAULTS.timeout,
-    "How long to wait for the deployment. The default starts over while a download makes progress.",
-    minimum=0.1,
+    type=click.FloatRange(min=0.1),
+    default=float(_DEFAULTS.timeout),
+    show_default=True,
+    metavar="SECONDS",
+    callback=mark_default_timeout,
+    help="How long to wait for the deployment. The default starts over while a download makes progress.",
 )
 _wait_option = click.option(
     "--wait/--no-wait", default=True, show_default=True, help="Wait until the deployment is complete."
@@ -70,8 +72,7 @@ def waiting_options(function: Function) -> Function:
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
         wait_values = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
-        is_explicit = click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT
-        return function(*args, options=WaitOptions(**wait_values, is_timeout_explicit=is_explicit), **kwargs)
+        return function(*args, options=WaitOptions(**wait_values), **kwargs)
 
     decorated: Function = _timeout_option(quiet_option(connection_options(inject)))
     return decorated

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
+from mesosctl.cli.common import dry_run_option, mark_default_timeout, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.operations.agents.drain import TIMEOUT
@@ -33,6 +33,7 @@ timeout_option = click.option(
     "--timeout",
     type=click.FloatRange(min=1),
     default=TIMEOUT,
+    callback=mark_default_timeout,
     show_default=True,
     metavar="SECONDS",
     help="How long to wait each time for an app's new instances, for running jobs, or for a host to reboot.",

@@ -26,6 +26,7 @@ from mesosctl.inspection.apps.download_watch import DownloadWatch
 from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.transport import TransportError
 
@@ -171,14 +172,13 @@ def watch_deployments(
     goal: WaitGoal,
     *,
     timeout: float,
-    waits_for_downloads: bool = False,
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[Snapshot]:
     """Yield a snapshot of these apps and pods at each poll, until their deployments finish and `goal` is reached.
 
     If `deployments` is empty, any deployment that affects the apps is awaited. If Marathon does not respond, the
-    polling continues. With `waits_for_downloads`, `timeout` starts over whenever a download makes progress.
+    polling continues. A `DefaultTimeout` starts over whenever a download makes progress.
 
     Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
     Raises DeploymentReplaced if another change has replaced the deployments, and MarathonError if a request is refused.
@@ -190,7 +190,7 @@ def watch_deployments(
 
     while True:
         snapshot = poller.take_snapshot()
-        if waits_for_downloads and downloads.has_advanced(snapshot.apps.values()):
+        if isinstance(timeout, DefaultTimeout) and downloads.has_advanced(snapshot.apps.values()):
             deadline = clock() + timeout
         yield replace(snapshot, seconds_left=deadline - clock())
 

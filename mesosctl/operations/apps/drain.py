@@ -23,6 +23,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent, Master, is_agent_of_host
 from mesosctl.clients.state import AppState, find_waiting
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inspection.apps.download_watch import DownloadWatch
 from mesosctl.inspection.apps.waiting import POLL_SECONDS, DeploymentError, fetch_app_states
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.private_files import lock_state_folder, write_private
@@ -33,6 +34,7 @@ from mesosctl.shared.marathon_model.answers.balancers import CONFIRM_SECONDS
 from mesosctl.shared.marathon_model.answers.diagnosis import SymptomKind
 from mesosctl.shared.marathon_model.answers.release import StartupCheck, find_release_failure
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
@@ -225,7 +227,11 @@ class Drain:
 
     def _replace_tasks(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
         """Wait for an app's replacements, then kill its old tasks."""
-        current = self._poll_workloads(partial(self._has_working_replacements, marathon, agent, move))
+        downloads = DownloadWatch()
+        while not (current := self._poll_workloads(partial(self._has_working_replacements, marathon, agent, move))):
+            may_wait_longer = current is None and isinstance(self._timeout, DefaultTimeout)
+            if not (may_wait_longer and downloads.has_advanced(fetch_app_states(marathon, [move.app]).values())):
+                break
         if current is None:
             reason = find_waiting(marathon.queue(), move.app) or _describe_progress(marathon, move.app)
             raise DeploymentError(

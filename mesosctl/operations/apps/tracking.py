@@ -42,6 +42,7 @@ from mesosctl.operations.apps.events import (
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.answers.verdict import Finding
+from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.frozen import frozen
 from mesosctl.support.snippets import format_snippet
 from mesosctl.tasks.firewall.task_port_policy import describe_public_endpoints
@@ -52,9 +53,7 @@ class WaitOptions:
     """Whether and for how long a command waits for its deployment. All times are in seconds."""
 
     wait: bool = True
-    timeout: float = 600.0
-    is_timeout_explicit: bool = False
-    """Whether the user has chosen `timeout`. Otherwise it starts over whenever a download makes progress."""
+    timeout: float = DefaultTimeout(600.0)
     patience: float = PATIENCE
     """How long an instance may have a problem before the release counts as failed.
 
@@ -265,12 +264,7 @@ class DeploymentTracker:
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
             for snapshot in watch_deployments(
-                self.connection.marathon,
-                ids,
-                deployments,
-                goal,
-                timeout=self.options.timeout,
-                waits_for_downloads=not self.options.is_timeout_explicit,
+                self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout
             ):
                 self.last = snapshot
                 self.emit(snapshot)

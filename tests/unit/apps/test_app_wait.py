@@ -19,6 +19,7 @@ from mesosctl.inspection.apps.waiting import (
     WaitGoal,
     watch_deployments,
 )
+from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.transport import TransportError
 from tests.unit.apps.answers import (
     BEGUN,
@@ -254,6 +255,17 @@ class TestSomebodyElsesRelease:
     def test_a_cancellation_without_a_rollback_fails(self) -> None:
         with pytest.raises(DeploymentError, match="d-1 has ended, but /web has 0 of 1 running, 1 old"):
             self.follow((["d-1"], app(task(version=EARLIER))), ([], app(task(version=EARLIER))))
+
+
+@pytest.mark.parametrize("timeout", [DefaultTimeout(5), 5.0])
+def test_only_the_default_timeout_waits_for_a_download(timeout: float) -> None:
+    progress = (diagnosis("deploying", downloads=[{"workBytes": count}]) for count in range(40))
+    script = Script(*((["d-1"], app(task("TASK_STAGING"), diagnosis=each)) for each in progress), ([], app(task())))
+    if isinstance(timeout, DefaultTimeout):
+        assert len(list(followed(script, timeout=timeout))) == 41
+    else:
+        with pytest.raises(DeploymentError, match="timed out after 5 s"):
+            list(followed(script, timeout=timeout))
 
 
 def test_the_stable_time_is_not_waited_for_twice() -> None:
