@@ -48,7 +48,7 @@ stable_option = _make_seconds_option(
     _DEFAULTS.stable,
     "How long the new instances must keep running before the deployment counts as successful.",
 )
-_timeout_option = click.option(
+_timeout_option: Callable[[Any], Any] = click.option(
     "--timeout",
     type=click.FloatRange(min=0.1),
     default=float(_DEFAULTS.timeout),

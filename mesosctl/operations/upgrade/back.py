@@ -189,6 +189,10 @@ def _warn_of_lost_settings(cluster: Cluster, missing_features: Collection[str]) 
         )
     if "server_memory" in missing_features:
         yield from _warn_of_ignored_keys({"tasks.reserve_server_memory": cluster.tasks.reserve_server_memory})
+    if "pull_latest" in missing_features:
+        yield from _warn_of_ignored_keys({"tasks.pull_latest": cluster.tasks.pull_latest})
+    if "volume_grace" in missing_features:
+        yield from _warn_of_ignored_keys({"tasks.volume_grace_period": cluster.tasks.volume_grace_period})
     if "limits" in missing_features:
         yield from _warn_of_lost_protections(cluster)
 
