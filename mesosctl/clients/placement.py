@@ -145,7 +145,8 @@ def describe_broken_rules(fits: Iterable[Fit]) -> str:
 
 def describe_shortage(fits: Iterable[Fit]) -> str:
     """Return what the allowed agent that comes closest to fitting lacks, such as "CPUs and memory"."""
-    return " and ".join(min((fit.lacking for fit in fits if fit.is_allowed), key=len))
+    closest = min((fit for fit in fits if fit.is_allowed), key=lambda fit: len(fit.lacking))
+    return " and ".join(closest.lacking)
 
 
 def list_placed_agents(app: AppState, agents: Sequence[Agent]) -> list[Agent]:
