@@ -24,7 +24,9 @@ import msgspec
 from mesosctl.runtime.agent.container_proxy import read_container_proxy
 from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Json, compute_allocated_resources
 from mesosctl.runtime.agent.containerizer.docker_user import choose_unprivileged_user
+from mesosctl.runtime.agent.containerizer.image_pulls import ImagePulls
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
+from mesosctl.runtime.agent.containerizer.moving_tags import MovingTags
 from mesosctl.runtime.agent.containerizer.open_files import choose_open_files_limit
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.docker_garbage import DockerGarbage
@@ -33,8 +35,6 @@ from mesosctl.runtime.agent.engine_watch import EngineWatch
 from mesosctl.runtime.agent.environment import parse_configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
-from mesosctl.runtime.agent.image_pulls import ImagePulls
-from mesosctl.runtime.agent.moving_tags import MovingTags
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles

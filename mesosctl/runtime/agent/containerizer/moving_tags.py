@@ -7,10 +7,10 @@ from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from typing import NamedTuple
 
+from mesosctl.runtime.agent.containerizer.image_pulls import ImagePulls
 from mesosctl.runtime.agent.downloads import DownloadStalled
 from mesosctl.runtime.agent.image_origins import find_digest, get_repository, shows_registry_origin
 from mesosctl.runtime.agent.image_pruning import ImagePruner
-from mesosctl.runtime.agent.image_pulls import ImagePulls
 from mesosctl.runtime.agent.records import ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.shares import Shares, owner_of
