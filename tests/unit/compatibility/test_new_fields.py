@@ -15,7 +15,9 @@ from tests.unit.compatibility.stored_names import outline
 RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
 DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")
 
-USERS: dict[str, Listing] = {}
+USERS: dict[str, Listing] = {
+    "marathon:job:.run.timeoutSeconds?": Listing(jobs=[{"id": "dump", "run": {"timeoutSeconds": 60}}]),
+}
 """For each field that is new, something that uses it."""
 
 

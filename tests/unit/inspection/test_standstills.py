@@ -89,7 +89,8 @@ def test_a_job_that_waits_for_a_lost_host_is_named_with_a_way_out(schedule, is_b
         assert causes(status) == ([("job-blocked", ("tick",))] if is_blocked else [])
 
         for problem in work_causes.find_held_apps_and_jobs(status):
-            await api("POST", problem.fix.split()[-1])
+            id, run_id = problem.fix.partition("mesosctl job stop ")[2].split()
+            await api("POST", f"/v1/jobs/{id}/runs/{run_id}/actions/stop")
         assert causes(status_from((await api("GET", TROUBLED)).json)) == []
 
     scenario()
