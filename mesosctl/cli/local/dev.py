@@ -10,16 +10,17 @@ from __future__ import annotations
 import signal
 import time
 from collections.abc import Callable
+from typing import Any
 
 import click
 
 from mesosctl import dev as cluster
-from mesosctl.cli.common import Function, dry_run_option, output_option
+from mesosctl.cli.common import dry_run_option, output_option
 from mesosctl.cli.screen import echo, render, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError
 
 
-def _make_port_option(program: str, owner: str) -> Callable[[Function], Function]:
+def _make_port_option(program: str, owner: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     return click.option(
         f"--{program}-port",
         program,
