@@ -167,7 +167,7 @@ def _report_cut_values(cut_values: list[_CutValue], path: FieldPath, report: Fil
 
     for number, cuts in by_line.items():
         line = report.get_line(number)
-        entries = []
+        entries: list[str] = []
         # Start at the end of the line, so that the columns of the other values stay valid.
         for cut in reversed(cuts):
             text = re.sub(r"\s*\n\s*", " ", report.get_text(cut.start, cut.end)).strip()

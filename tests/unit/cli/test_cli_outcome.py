@@ -265,6 +265,11 @@ def test_a_dry_run_of_lab_only_looks(words, cli, monkeypatch):
     assert list(Path().iterdir()) == [Path("inventory.yaml")]
 
 
+def test_plan_warns_of_a_misspelt_resource(cli, writes):
+    Path("inventory.yaml").write_text(INVENTORY + "mesos: {agent: {resources: {cpu: 2}}}\n")
+    assert "did you mean cpus?" in cli("plan", 2).err
+
+
 def test_plan_names_the_version_of_zookeeper(cli, writes):
     assert f"Will install ZooKeeper {PINNED_VERSION} on m1\n" in cli("plan", 2).out
     tarball = {"location": "https://example.org/apache-zookeeper-3.9.2-bin.tar.gz", "sha256": "ab" * 32}
