@@ -44,7 +44,7 @@ def _make_port_option(program: str, owner: str) -> Callable[[Callable[..., Any]]
 @_make_port_option("agent", "The agent's")
 @dry_run_option
 @click.pass_context
-def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool, **ports: int | None) -> ExitCode | None:
+def dev(context: click.Context, /, keep: bool, detach: bool, dry_run: bool, **ports: int | None) -> ExitCode | None:
     """Run a cluster on this machine, without root or Docker.
 
     Use it to try mesosctl and your apps. It starts a Mesos master, one agent (which runs the apps) and Marathon (which
