@@ -1,10 +1,7 @@
 """The components that mesosctl sets up on hosts, and the stages in which it applies them.
 
-A component is a part of the stack, such as ZooKeeper, or a setting of every host, such as the proxy. Each component is
-a module with a pure function `resources(cluster, host, facts)`, where `facts` is what the host has reported about
-itself. The function returns the files, packages and services that the host should have. It never contacts a host.
-
-A stage is a group of components. mesosctl finishes a stage on all hosts before it begins the next stage.
+Each component is a module with a pure function `resources(cluster, host, facts)`. The function returns the files,
+packages and services that the host should have. It never contacts a host.
 
 This package contains:
 
@@ -55,7 +52,10 @@ class Effect(Enum):
 
 @frozen()
 class Stage:
-    """A group of components that are applied together, in the order listed. `module_of` finds a component's module."""
+    """A group of components that must be in place on all hosts before the next stage begins.
+
+    The components are applied in the order listed. `module_of` finds a component's module.
+    """
 
     name: str
     title: str

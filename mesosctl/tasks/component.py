@@ -7,9 +7,6 @@ what is still missing.
 
 A component's ports are in `mesosctl.tasks.ports`, and its inventory keys are in `mesosctl.tasks.sections`. They are
 kept separate so that an inventory can be validated without importing any component.
-
-`Facts` are what a host has reported about itself. A `Resource` is one desired state on a host, such as a file or a
-package. `bootstrap` applies resources, and `reset` undoes them.
 """
 
 from __future__ import annotations

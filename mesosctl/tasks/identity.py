@@ -2,7 +2,7 @@
 
 This file is the host's "record". It has the cluster's name and id, the host's own addresses, and the addresses of the
 cluster's "servers" (the hosts that run ZooKeeper or a master). `safety_checks.identity` reads the record, and refuses a
-host that belongs to another cluster. `Facts` are what a host has reported about itself, including its current record.
+host that belongs to another cluster.
 
 mesosctl normally lists each file that it writes in a manifest on the host. The record is written by a plain shell
 command instead, so that it stays out of the manifest. This matters if an older release of mesosctl, which does not know
@@ -58,7 +58,6 @@ def _format_lines(record: ClusterRecord) -> Iterator[str]:
         yield f"zookeeper_ids {' '.join(f'{number}={address}' for number, address in record.zookeeper.servers)}"
     if record.zookeeper.retired:
         yield f"retired_ids {' '.join(map(str, record.zookeeper.retired))}"
-    # The edition is the version of the inventory's defaults that the cluster uses.
     if record.edition > 1:
         yield f"edition {record.edition}"
     if not record.has_operator_keys:
@@ -80,7 +79,6 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     The record keeps the host's former addresses. Another host may have missed a change of address, and still refer to
     this host by a former address.
     """
-    # `host.entry` is the name or address under which the inventory lists the host.
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
     # Only a server's record lists the ZooKeeper ids (`myid`) that have been assigned so far.
     zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVER_ROLES else ZooKeeperIds()

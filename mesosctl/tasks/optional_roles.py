@@ -4,8 +4,7 @@ A role is optional if the inventory lists it in `optional_roles`, or if the host
 agents get the role `names` by default, which serves the DNS names of apps. All optional roles need HAProxy. If a host
 cannot run a role that is not optional, a safety check refuses the run instead.
 
-This module is one step of `resolve_cluster`, which completes the inventory with the "facts" that the hosts report about
-themselves. The dropped roles are remembered between runs, in `cluster.origins.learned`.
+The dropped roles are remembered between runs, in `cluster.origins.learned`.
 """
 
 from __future__ import annotations
@@ -33,7 +32,6 @@ def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
         if host.name in facts:
             unsupported += _find_unsupported_roles(cluster, host, facts[host.name])
         else:
-            # `host.entry` is the host's address as the inventory lists it.
             unsupported += [earlier for earlier in previously_learned.unsupported if earlier.address == host.entry]
 
     return learned.apply_learned(cluster, replace(previously_learned, unsupported=tuple(unsupported)))

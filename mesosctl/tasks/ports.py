@@ -1,7 +1,6 @@
 """Lists the network ports that each host of a cluster listens on, and which hosts connect to those ports.
 
-Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists. The role
-`ingress` is the cluster's load balancer, and the role `names` serves the DNS names of apps on the agents.
+Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Sets a host's SELinux mode, both now and for the next boot, according to the inventory's key `selinux`.
 
 The module never reboots a host, and leaves hosts without SELinux alone. It implements the chapter "Selinux" of
-docs/install-guide.md. It returns "resources", each of which is one desired state on the host. A `Command` is a resource
-whose shell command `apply` runs if `check` fails, and whose `revert` undoes the change.
+docs/install-guide.md.
 
 There are three mechanisms. setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration
 file takes effect at the next boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see
@@ -14,8 +13,6 @@ blocking the services. So if SELinux is disabled on a host, the default leaves i
 Files that are written while SELinux is disabled have no label, and in enforcing mode programs may not read them. If
 such a host booted directly into enforcing mode, nobody could log in. So mesosctl makes the host boot into permissive
 mode first, and a later run switches it to enforcing mode.
-
-`facts.selinux` is the host's running mode, and `facts.selinux_config` is the mode in its configuration file.
 """
 
 from __future__ import annotations

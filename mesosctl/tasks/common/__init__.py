@@ -2,11 +2,6 @@
 
 Nothing in this folder imports a component. This module has the small helpers: for users, for host names and for
 ZooKeeper's URL.
-
-The inventory is the YAML file that describes the cluster. `host.entry` is the name or address under which the inventory
-lists a host, and it may work only from the machine that runs mesosctl. `host.address` is what the other hosts connect
-to. `host.place` records how mesosctl determined that address, for example by a DNS lookup. It is None if `host.address`
-is simply the entry.
 """
 
 from __future__ import annotations
@@ -95,7 +90,6 @@ def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
 def has_generated_zookeeper_credentials(cluster: Cluster) -> bool:
     """Return whether mesosctl generated the ZooKeeper credentials itself, as it does for a secured cluster."""
     login = cluster.zookeeper.credentials
-    # `cluster.vault` has the secrets that mesosctl has generated, and `vault.zookeeper` is the ZooKeeper password.
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)
 
 

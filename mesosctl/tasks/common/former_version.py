@@ -4,9 +4,7 @@ An older program may refuse the flags and systemd units that were written for a 
 restore the configuration together with the programs. For that, an upgrade copies each file to /var/lib/mesosctl/former
 before changing the file for the first time.
 
-A `Resource` is one desired state on a host, such as a file. Its `notify` lists the services that restart if the
-resource changes. The functions here return `Command` resources, whose shell code `apply` runs if `check` fails. That
-code consists of the script `former_version.sh`, followed by a call of one of its functions:
+The commands' shell code consists of the script `former_version.sh`, followed by a call of one of its functions:
 
     former_complete             tests whether everything is saved already
     former_keep                 saves the files and the package versions
@@ -61,7 +59,6 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
 
 def _replaces_other_archive(archive: Archive, facts: Facts) -> bool:
     """Return whether the host has a different archive unpacked at this archive's path."""
-    # `facts.releases` has the path and the checksum of each archive that is unpacked on the host.
     return any(path == archive.path and sha256 != archive.sha256 for path, sha256 in facts.releases)
 
 

@@ -1,8 +1,8 @@
 """Formats the list of names and addresses that bypass the HTTP proxy, in the syntax of each tool.
 
-The key `proxy.no_proxy` in the inventory (the cluster's YAML file) lists hosts, domains and networks. mesosctl adds the
-"nodes", which are the cluster's own hosts. For shells and tasks it also adds the clouds' metadata services, the DNS
-zones of apps, and the network of the apps' virtual IPs (`cluster.names.network`).
+The key `proxy.no_proxy` in the inventory lists hosts, domains and networks. mesosctl adds the "nodes", which are the
+cluster's own hosts. For shells and tasks it also adds the clouds' metadata services, the DNS zones of apps, and the
+network of the apps' virtual IPs (`cluster.names.network`).
 
 The tools differ, as measured with curl 7.88, wget 1.21, Python 3.11 and Java 17. In curl, wget and Go, a name also
 matches its subdomains, but older tools need a leading dot for that. Only curl, requests and Go understand networks. For

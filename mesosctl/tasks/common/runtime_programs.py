@@ -1,7 +1,6 @@
 """Declares the five services that run programs of the bundled runtime, which is mesosctl's own Mesos and Marathon.
 
-The five are the master, the agent, Marathon, the ingress (a load balancer) and `names` (DNS names for apps). A
-"release" is one version of the runtime, as it is installed on a host.
+The five are the master, the agent, Marathon, the ingress and `names` (DNS names for apps).
 
 Each service also has its own module, which configures it. Declaring the programs in those modules would create an
 import cycle: they import helpers that need the list of all programs, such as the code that builds a release.

@@ -5,9 +5,9 @@ because the host can no longer reach that machine. When Docker chooses the netwo
 for which the host has a route. Newer versions avoid only directly connected networks. So by default, Docker cuts the
 host off from anything in 172.17.0.0/16 that lies behind the default gateway.
 
-Before Docker starts, this module predicts its choice from the `Facts` that the host has reported about itself.
-That choice may hide a "needed address": another host of the cluster, a proxy or a name server. If so, the module
-chooses a different network, which `first_start` sets as `bip` (bridge IP) in daemon.json.
+Before Docker starts, this module predicts its choice from the `Facts`. That choice may hide a "needed address": another
+host of the cluster, a proxy or a name server. If so, the module chooses a different network, which `first_start` sets
+as `bip` (bridge IP) in daemon.json.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Installs, configures and starts the Docker engine on agents.
 
-`resources` returns the files, packages and services that a host must have, given the `Facts` that the host has reported
-about itself. `mesosctl bootstrap` applies them. An engine that is already installed is never replaced.
+An engine that is already installed is never replaced.
 
 The packages come either from the distribution (`os`) or from Docker's own repository (`docker`). The engine's "source"
 is where the inventory wants the packages to come from. The engine's "origin" is where the installed packages really

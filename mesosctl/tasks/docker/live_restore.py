@@ -12,9 +12,6 @@ each time restart Docker without live-restore. A note then tells the operator wh
 With live-restore, Docker does not stop its containers when the host shuts down, so the containers would be killed
 abruptly. A systemd drop-in therefore turns the setting off again at shutdown.
 
-`Facts` are what the host has reported about itself. A `Resource` is one desired state on a host. A `Command` is a
-resource made of shell code: `apply` runs if `check` fails, and `mesosctl reset` runs `revert` if `revert_if` succeeds.
-
 A new host has no engine yet when the facts are gathered. So the decisions are made later, on the host, by these
 functions of `live_restore.sh`:
 
@@ -91,7 +88,6 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return with_purpose(_SHUTDOWN_PURPOSE, _build_resources_for_unmanaged_file(cluster, host, facts))
     if not _is_wanted(cluster, host, facts):
         return with_purpose(_REMOVAL_PURPOSE, _build_removal_resources(facts))
-    # `engine.settings` is the text of daemon.json, and `engine.config` is its path.
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
         note = f"note: live-restore stays as it is, because {engine.config} is not valid: {syntax_error}"
         return [Command(name=_describe_setting(engine), check=f"echo {sh(note)}", apply=":")]
@@ -193,7 +189,6 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
 def _build_shutdown_removal(facts: Facts) -> list[Resource]:
     """Return the resources that remove the shutdown script and its drop-in, if mesosctl has written them."""
     engine = facts.docker_engine
-    # `ownership.paths` are the files that mesosctl has written on the host.
     files = [FileReverted(path=path) for path in (DROP_IN, SHUTDOWN_SCRIPT) if path in facts.ownership.paths]
     return [_build_daemon_reload_for_reset(engine), *files, _build_daemon_reload(engine)] if files else []
 

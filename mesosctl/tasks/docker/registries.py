@@ -3,14 +3,8 @@
 These settings are made on agents, and need no restart of Docker. The mirrors are listed in daemon.json, which belongs
 to the operator. mesosctl therefore adds and removes only its own mirrors, and keeps a list of them on the host.
 
-The functions return "resources", which are desired states on a host. A `FileCommand` is a resource made of shell code:
-`apply` runs if `check` fails, and `mesosctl reset` runs `revert`. That code calls two functions of `mirrors.sh`.
-`has_mirrors` tests whether everything is up to date. `set_mirrors` writes daemon.json, and makes a running daemon
-reload it.
-
-`DockerFacts` are what a host has reported about its engine. Their field `config` is the path of daemon.json, and
-`settings` is that file's text. `own_mirrors` is mesosctl's list of its mirrors, or None if the host has no such list.
-`docker.authorities` and `proxy.authorities` are CA certificates from the inventory, the cluster's YAML file.
+The shell code calls two functions of `mirrors.sh`. `has_mirrors` tests whether everything is up to date. `set_mirrors`
+writes daemon.json, and makes a running daemon reload it.
 """
 
 from __future__ import annotations
@@ -57,7 +51,6 @@ def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """
     pem_by_path = _collect_ca_certificates(cluster)
     ca_path_pattern = re.compile(CA_PATH_TEMPLATE.format("[^/]+"))
-    # `ownership.paths` are the files that mesosctl has written on the host.
     managed_paths = filter(ca_path_pattern.fullmatch, sorted(facts.ownership.paths))
     files = [
         *(File(path=path, content=pem) for path, pem in pem_by_path.items()),

@@ -6,10 +6,6 @@ yum.dockerproject.org, which was shut down in 2020 and replaced by download.dock
 With apt, the host fetches the signing key itself, using apt's downloader and thus apt's proxy. If the host already has
 an apt source for the same repository, mesosctl adds none, because apt refuses a repository that is listed twice with
 different keys. The file formats are described in sources.list(5) and dnf.conf(5).
-
-`Facts` are what a host has reported about itself, and a `Resource` is one desired state on the host, such as a file.
-`FileReverted` undoes what mesosctl has written to a file. `notify=("apt-lists",)` refreshes apt's package lists if the
-file changes.
 """
 
 from __future__ import annotations

@@ -8,9 +8,7 @@ restore"). daemon.json belongs to the operator, so this module turns the setting
 An agent of Apache Mesos reports its Docker tasks as failed at a restart, even with live-restore. On such an agent, this
 module stops the tasks' old containers after the restart, so that new tasks can replace them.
 
-The module returns "resources", which are steps that run on the host. An `AroundRestart` runs its `apply` if its `check`
-fails. An `Obstacle` prevents the restart if its `check` fails. Their shell code uses these names, most of them from
-`restart.sh` and `tasks_restart.sh`:
+The resources' shell code uses these names, most of them from `restart.sh` and `tasks_restart.sh`:
 
     due                 tests whether a restart is pending
     answers             tests whether the daemon responds
@@ -81,7 +79,7 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
         apply="echo 'see its log'; false",
     )
     survivors = "containers other than tasks" if agent_work_dir else "containers"
-    return [must_respond, *_prepare_restart(engine, preamble, kept=survivors), *restart_steps, wait_for_containers]
+    return [must_respond, *_prepare_restart(engine, preamble, survivors=survivors), *restart_steps, wait_for_containers]
 
 
 def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:
@@ -90,7 +88,6 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
     The agent is stopped and started only if mesosctl manages its service. Otherwise the shell variable `agent` is
     empty.
     """
-    # `foreign_services` lists the services that run on the host, but were not started by mesosctl.
     is_ours = AGENT_SERVICE in facts.mesos.installed and AGENT_SERVICE not in facts.mesos.foreign_services
     preamble += (
         f"manager={facts.init} agent={AGENT_SERVICE if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
@@ -102,15 +99,12 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
     ]
 
 
-def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
+def _prepare_restart(engine: DockerFacts, preamble: str, *, survivors: str) -> list[Resource]:
     """Return the resource that runs just before the restart, if such a resource is needed.
 
     Normally the resource turns live-restore on. If daemon.json is not valid, the resource blocks the restart instead.
     If live-restore cannot be turned on, the resource only tells the operator which containers will stop.
-
-    `kept` is the phrase that the output uses for the containers that keep running.
     """
-    # `engine.settings` is the text of daemon.json, and `engine.config` is its path.
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
         name = f"{engine.config} is not valid ({syntax_error}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{preamble}! due", apply="echo 'repair that file first'; false")]
@@ -121,7 +115,7 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
         # this run has already recorded the running containers. A dry run never records the containers, so in a dry run
         # it is enough that live-restore is on.
         keep = AroundRestart(
-            name=f"live-restore while Docker restarts, so that {kept} keep running",
+            name=f"live-restore while Docker restarts, so that {survivors} keep running",
             check=f'{preamble}! due || {{ survives_restart && {{ [ "$w" = 0 ] || prepared; }}; }}',
             apply=f"{preamble}{containers.read_script('published_ports.sh')}keep_containers && hold_ports",
         )

@@ -8,9 +8,6 @@ If the other hosts can reach that address, `tasks/network/addresses.py` keeps th
 advantages. Running executors stay connected, whereas they might lose an agent that moves to another address. And if the
 host's names later resolve to a new address, the host uses the new address without a run of mesosctl. If either the
 inventory's name or the machine's host name is unusable, the host is configured with an IP address like any other host.
-
-`host.entry` is the name or address under which the inventory lists a host. `Facts` are what the host has reported about
-itself.
 """
 
 from __future__ import annotations
@@ -58,9 +55,6 @@ def agent_listens_on_all(facts: Facts) -> bool:
 
 def collect_configured_peers(facts: Facts) -> set[str]:
     """Return the names and addresses of cluster hosts that appear in this host's configuration."""
-    # `identity.record` is the host's identity file, in which mesosctl lists both the host's own addresses and the hosts
-    # of ZooKeeper, the masters and Marathon. `identity.master_addresses` has the addresses at which the host's agent
-    # and Marathon look for the leading master.
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())
     return {*servers, *ensemble, *facts.identity.agents, *facts.identity.master_addresses, *facts.mesos.masters}

@@ -5,9 +5,6 @@ mesosctl gave all agents the same credential, with the principal `agent`. An age
 once all masters accept per-agent credentials. An operator may upgrade an agent ahead of the masters, to try out the new
 release. That agent keeps the shared credential. The masters accept the shared credential for as long as any agent uses
 it, or would use it again after a rollback.
-
-The parameter `facts` has what each host has reported about itself, by host name. A host that could not be reached is
-missing from `facts`.
 """
 
 from __future__ import annotations

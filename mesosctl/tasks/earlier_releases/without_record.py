@@ -1,9 +1,6 @@
 """Completes the cluster record with changes that older releases of mesosctl have made without recording them.
 
-The hosts of ZooKeeper, the masters and Marathon are called "servers". They store a record of their cluster. The record
-lists the revoked certificates and the "members", which are all hosts of the cluster, including the agents.
-
-Older releases of mesosctl do not know this record. After an upgrade, an operator may still use an older release to add
+Older releases of mesosctl do not know the record. After an upgrade, an operator may still use an older release to add
 or remove hosts, until the upgrade is declared final. Such changes appear only in the servers' configuration files. This
 module infers the changes from those files, which each server has reported in its `Facts`.
 """

@@ -19,9 +19,6 @@ TITLE = "Firewall"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the commands that report problems with the host's firewall, and add the missing firewall rules.
 
-    `facts` is what the host has reported about itself. Each `Command` consists of shell code. The host runs `check`,
-    and then runs `apply` only if `check` has failed. `mesosctl reset`, which uninstalls the cluster, runs `revert`.
-
     If firewalld does not respond, the first command always fails, so that mesosctl stops working on that host. Other
     problems are only shown to the operator as notes.
     """

@@ -1,9 +1,7 @@
 """Computes the firewall rules that a host needs for the cluster, and compares them with the host's current rules.
 
 `tasks/ports.py` lists the ports of each host. A "public" port is opened to everybody. Any other port is opened only to
-its "callers", the hosts of the cluster that connect to the port. `Port.callers` has the roles of those hosts.
-`Port.span` is the port's number or range as text. `Facts` are what a host has reported about itself, including its
-current firewall rules.
+its "callers", the hosts of the cluster that connect to the port.
 
 Both ufw and firewalld are supported. A rule's `store` says where the rule is kept: in ufw, in firewalld's runtime
 configuration, or in firewalld's permanent configuration. firewalld needs each rule in both of its stores.
@@ -39,8 +37,8 @@ def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
     A port is public if users connect to it. The exception is a service that accepts changes without a password. Only
     the cluster's own hosts may reach such a service.
     """
-    # A "component" describes one of the host's services. Its `describe_open_access` returns what anyone may do without
-    # a password, such as "run commands as root". The text is empty if the service is protected.
+    # A component's `describe_open_access` returns what anyone may do without a password, such as "run commands as
+    # root". The text is empty if the service is protected.
     services = (component for component in components.list_components(host) if component.service == port.program)
     return port.for_users and not any(component.describe_open_access(cluster, host) for component in services)
 
@@ -188,7 +186,6 @@ def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Fire
 def find_host_zones(host: Host, facts: Facts) -> list[Zone]:
     """Return the firewalld zones of the network interfaces through which the cluster reaches this host."""
     firewall = facts.firewall
-    # `firewall.devices` maps each of the host's IP addresses to the name of its network interface.
     if host.ip in firewall.devices and firewall.devices[host.ip] != "lo":
         devices = {firewall.devices[host.ip]}
     else:

@@ -1,8 +1,8 @@
 """Configures the ingress to get TLS certificates from an ACME server, such as Let's Encrypt, and reports failures.
 
-The ingress is the load balancer in front of the cluster's apps. It consists of HAProxy and a controller program, which
-orders a certificate for each host name of an app. This module builds the ACME part of the controller's settings. It
-also turns failed orders into problems for `mesosctl status` and `doctor`.
+The ingress consists of HAProxy and a controller program, which orders a certificate for each host name of an app. This
+module builds the ACME part of the controller's settings. It also turns failed orders into problems for
+`mesosctl status` and `doctor`.
 """
 
 from __future__ import annotations

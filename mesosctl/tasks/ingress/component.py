@@ -1,9 +1,8 @@
 """Describes the ingress for the commands that handle all services alike, such as `mesosctl status` and `reset`.
 
-The ingress is an HAProxy that makes Marathon's apps reachable under host names and service ports. On each ingress host,
-a controller program configures HAProxy and writes a status file. This module reads each host's file into an
-`IngressState`, and combines the states of all hosts into an `IngressHealth`. The commands reach these functions through
-`COMPONENT`, at the end of the module.
+On each ingress host, a controller program configures HAProxy and writes a status file. This module reads each host's
+file into an `IngressState`, and combines the states of all hosts into an `IngressHealth`. The commands reach these
+functions through `COMPONENT`, at the end of the module.
 
 The status file reports two kinds of fault. The field `trouble` is a fault of the ingress itself, and makes the ingress
 unhealthy. The field `problems` lists faults of single apps, which do not affect the ingress's health. The class
@@ -176,7 +175,6 @@ def judge_ingress(cluster: Cluster, hosts: Sequence[HostStatus]) -> IngressHealt
     if not statuses:
         return None
 
-    # A host's `standings` are the states that its services have reported, by role.
     standings = {name: status.standings.get(Role.INGRESS) for name, status in statuses.items()}
     states = {name: state for name, state in standings.items() if isinstance(state, IngressState)}
     serving = {name: state for name, state in states.items() if state.serving}
@@ -224,7 +222,6 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the ingress's folder and files for `reset` to remove, if the host has ever had the ingress."""
-    # `ownership.paths` are the files and folders that mesosctl has written on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []
     files = (service.UNIT, *service.list_managed_files(facts))

@@ -1,12 +1,8 @@
 """Installs and configures the ingress on a host, or removes the ingress from a host that has lost that role.
 
-The ingress makes Marathon's apps reachable under host names and service ports. It consists of the distribution's
-HAProxy and a controller, which is a program of mesosctl's own. The systemd unit runs the controller, and the controller
-gives HAProxy a unit of its own. The controller reloads its settings and certificates when they change, so it is
-restarted only for a new release.
-
-`Facts` are what a host has reported about itself. `cluster.vault` has the certificates and passwords of a secured
-cluster, and is None if the cluster is not secured.
+The ingress consists of the distribution's HAProxy and a controller, which is a program of mesosctl's own. The systemd
+unit runs the controller, and the controller gives HAProxy a unit of its own. The controller reloads its settings and
+certificates when they change, so it is restarted only for a new release.
 
 No SELinux boolean such as `haproxy_connect_any` is needed. Under Fedora's policy, the controller and its HAProxy run as
 `unconfined_service_t`, not as `haproxy_t`.
@@ -67,10 +63,9 @@ class IngressUnit(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the ingress's desired state on a host, as a list of "resources": packages, folders, files and the service.
+    """Return the ingress's resources on a host: packages, folders, files and the service.
 
-    If the host has lost the ingress role, the resources remove the service and its files instead. `FileReverted` undoes
-    mesosctl's writing of a file.
+    If the host has lost the ingress role, the resources remove the service and its files instead.
     """
     if not host.has(Role.INGRESS):
         if SERVICE not in facts.enabled:

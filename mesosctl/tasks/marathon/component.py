@@ -191,7 +191,6 @@ def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHe
 
     # Sort the Marathon hosts into leaders, followers and missing hosts.
     election = classify_members(Role.MARATHON, statuses)
-    # A host's `standings` are the states that its services have reported, by role.
     leader_report = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
     leader = leader_report if isinstance(leader_report, MarathonState) else MarathonState(standing="")
 

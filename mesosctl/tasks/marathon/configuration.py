@@ -7,10 +7,6 @@ Marathon and for mesosctl's own implementation, which is called "bundled".
 
 The module `flags` decides the values of the flags. Credentials are passed as environment variables (`MARATHON_X` stands
 for `--x`), so that the process list does not show them.
-
-The functions here return resources. A `Resource` describes a desired state of a host, which mesosctl later brings
-about. For example, `File` is a file to write, and `FileReverted` undoes that write. With `notify=(NAME,)`, a change to
-the file restarts Marathon.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Parses Marathon's response to `/v2/diagnoses`, for `mesosctl status` and `doctor`.
 
 A diagnosis explains why an app or pod is failing, waiting or unhealthy. Only the Marathon of mesosctl's own runtime has
-this endpoint; Apache's does not. The response is fetched on the host, and arrives here "packed": compressed, and
-encoded as one word of base64.
+this endpoint; Apache's does not.
 """
 
 from __future__ import annotations

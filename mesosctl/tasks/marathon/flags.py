@@ -37,7 +37,6 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
-        # `origins.edition` lists the settings that the inventory leaves to mesosctl's defaults.
         if "marathon.flags.enable_features" in cluster.origins.edition:
             del flags["enable_features"]
 

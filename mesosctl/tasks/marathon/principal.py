@@ -4,8 +4,6 @@ The masters of Apache Mesos remember a framework's principal for as long as they
 framework under any other principal. This module detects a change of Marathon's principal, and builds two commands. The
 first makes a master forget the old principal, and the second waits for Marathon to register again.
 `operations/parts/principal.py` runs them in the right order.
-
-A `Command` is shell code for a host, which runs `apply` only if `check` fails.
 """
 
 from __future__ import annotations
@@ -45,7 +43,7 @@ def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str |
     """Return the principal that a Marathon was started with, if it differs from the inventory's principal.
 
     The result is "" if that Marathon was started without a principal. The result is None if every started Marathon has
-    the inventory's principal. `facts` has what each host has reported about itself, by host name.
+    the inventory's principal.
     """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
     principals = {marathon.flags.get(PRINCIPAL_FLAG, "") for marathon in marathons if marathon and marathon.started}
@@ -62,7 +60,7 @@ def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:
     is needed if any of those frameworks has the inventory's principal.
     """
     # The check passes if the master lists no framework with Marathon's name, or if a listed framework has the
-    # inventory's principal. `control` is mesosctl's shell function for `systemctl` and init scripts.
+    # inventory's principal.
     return Command(
         name=f"removal of Marathon's old principal from {mesos_service.MASTER}",
         check=f"""_known=$({_build_framework_query(cluster, host)})

@@ -1,7 +1,6 @@
 """Manages the file with the keys that Marathon uses to encrypt the secrets of apps (`--secret_keys`).
 
-Marathon reads the file each time it needs a key, so a change restarts nothing. The control machine, where mesosctl
-runs, keeps a copy of the keys in `cluster.secret_keys`.
+Marathon reads the file each time it needs a key, so a change restarts nothing.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Builds acls.json, the access control lists (ACLs) of the Mesos masters and agents.
 
 If the inventory has ACLs, the file contains those. Otherwise mesosctl generates ACLs, but only for a secured cluster
-that runs Apache Mesos. A cluster is secured if its inventory has `secure: true`. Other clusters may still require
-passwords, with `mesos.authentication`.
+that runs Apache Mesos.
 
 The generated ACLs separate three kinds of accounts: agents, frameworks and administrators. An agent's principal must
 not act as a framework, a framework's principal must not act as an agent, and neither may administer the cluster.

@@ -9,9 +9,6 @@ it at least accepts additions, such as more memory (see src/slave/compatibility.
 
 An agent that cannot accept its new flags must be "renewed": it forgets its id, and registers as a new agent.
 `safety_checks/agents.py` refuses a renewal that would lose tasks or data.
-
-`Facts` are what the host has reported about itself. They include the agent's current configuration, as a
-`ServiceConfiguration`.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 This module knows where Clusterd's packages are for each OS, and how to recognize an installed Clusterd. It also has the
 agent flags and the cgroup that Clusterd needs in order to run. The other modules of `tasks/mesos` use it when they
-install and configure Mesos. `Facts` are what a host has reported about itself.
+install and configure Mesos.
 """
 
 from __future__ import annotations

@@ -6,10 +6,6 @@ holds the lists of hosts for Mesos' start scripts, such as mesos-start-cluster.s
 
 Master and agent treat the environment variable `MESOS_x` as the flag `--x`. The module `flags` decides the values, and
 the templates in `templates/usr/local/etc/mesos` show what the files look like.
-
-A `Resource` describes a desired state of a host, such as a file, which mesosctl later brings about. `Facts` are what a
-host has reported about itself. `cluster.vault` has the generated certificates and passwords of a secured cluster, and
-is None if the cluster is not secured.
 """
 
 from __future__ import annotations

@@ -102,9 +102,8 @@ def _parse_declared_variables(flags: Mapping[str, str]) -> dict[str, str] | None
 def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
     """Return what mesosctl must do on a host to install the files `KEY`, `CERTIFICATE` and `AGENT_CA_FILE`.
 
-    A `Resource` describes a desired state of a host. On a host that needs the files, the result is one `FileCommand`.
-    Its shell code `apply` runs if `check` fails, and `revert` runs when mesosctl uninstalls the host. On any other
-    host, the result removes the three files.
+    On a host that needs the files, the result is one `FileCommand`. On any other host, the result removes the three
+    files.
     """
     if not (_is_needed(cluster) and host.has(Role.AGENT)):
         return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, AGENT_CA_FILE)]

@@ -1,9 +1,8 @@
 """Computes the flags of a host's Mesos master and agent, as dictionaries from flag name to value.
 
 The module `configuration` writes the flags into the environment files that the programs read. A cluster runs either
-Apache Mesos or the *bundled* runtime, which is mesosctl's own implementation of Mesos and Marathon. Both read the same
-files, but only the bundled runtime knows some of the flags. Such a flag may be set only after
-`cluster.can(Capability.X)` has confirmed that the cluster's programs support it.
+Apache Mesos or the bundled runtime. Both read the same files, but only the bundled runtime knows some of the flags.
+Such a flag may be set only after `cluster.can(Capability.X)` has confirmed that the cluster's programs support it.
 """
 
 from __future__ import annotations
@@ -77,8 +76,7 @@ def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
 def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dict[str, str]:
     """Return the flags of a host's agent. Flags that the inventory sets override the computed flags.
 
-    `facts` are what the host has reported about itself. They are needed only for the sizes of the host's disks.
-    Computed flags with an empty value are left out.
+    `facts` are needed only for the sizes of the host's disks. Computed flags with an empty value are left out.
     """
     mesos, agent = cluster.mesos, cluster.agent(host)
     flags = {

@@ -6,11 +6,10 @@ nothing.
 
 Only a secured cluster has these files, and only mesosctl's own implementation of Mesos and Marathon supports them. A
 cluster with Apache Mesos still runs mesosctl's Marathon by default. In such a cluster only Marathon gets a file. That
-file gives the ingress (the load balancer) an account, so that the ingress needs no administrator's password.
+file gives the ingress an account, so that the ingress needs no administrator's password.
 
 Logins come from three places: the users of `mesosctl user`, the inventory's `mesos.authentication.credentials`, and the
-cluster's *vault*. The vault is the store of generated secrets. The passwords of agents and other programs are derived
-from those secrets. `OPERATOR`, `AGENT`, `MARATHON` and `METRICS` are the names of accounts that mesosctl creates.
+cluster's vault. The passwords of agents and other programs are derived from the vault's secrets.
 """
 
 from __future__ import annotations

@@ -171,7 +171,7 @@ def parse_status(answer: PrintedValues) -> MasterState:
     # The metric is a fallback for when the list of agents is missing.
     connected_agents = sum(map(_is_connected, agents)) or int(metrics.get("master/slaves_active", 0))
 
-    # Draining an agent deactivates it. `drains` maps the name of each deactivated agent to the progress of its drain.
+    # Draining an agent deactivates it.
     deactivated = [agent for agent in agents if agent.get("deactivated")]
     drains = {str(agent.get("hostname")): agent.get("drain_info") or {} for agent in deactivated}
 
@@ -231,7 +231,6 @@ def judge_masters(cluster: Cluster, hosts: Sequence[HostStatus]) -> MastersHealt
 
     # Sort the masters into leaders, followers and missing hosts.
     election = classify_members(Role.MASTER, statuses)
-    # `standings` maps each of a host's roles to what the role's service has reported, here a `MasterState`.
     leader_report = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     leader = leader_report if isinstance(leader_report, MasterState) else MasterState(standing="")
 

@@ -25,8 +25,7 @@ _DATA_DISK_NAME = re.compile(r"disk \((?:path|mount) (.+)\)")
 def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     """Return the value of an agent's flag `resources`.
 
-    `facts` is what the host has reported about itself, including the sizes of its file systems. If `facts` is None, a
-    disk has the size 0 unless the inventory gives a size.
+    If `facts` is None, a disk has the size 0 unless the inventory gives a size.
     """
     if not agent.disks:
         return ";".join(f"{name}:{value}" for name, value in agent.resources.items())

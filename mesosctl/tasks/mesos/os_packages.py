@@ -1,8 +1,4 @@
-"""Installs Mesos from apt or RPM packages, such as the packages of Clusterd, a fork of Apache Mesos.
-
-The functions here do not touch the host. They return resources, which are objects that describe the host's desired
-state: the package repository, its signing key, and the packages.
-"""
+"""Installs Mesos from apt or RPM packages, such as the packages of Clusterd, a fork of Apache Mesos."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """Installs the Mesos programs on a host, and also Marathon if the release includes it.
 
-The inventory's `distribution` says where the programs come from: a tarball, OS packages, or the *bundled* runtime,
-which is mesosctl's own implementation of Mesos and Marathon. The functions here do not touch the host. They return
-resources, which describe the host's desired state.
+The inventory's `distribution` says where the programs come from: a tarball, OS packages, or the bundled runtime.
 
 Releases are unpacked next to each other below /opt/mesos, and the symlink `current` points to the release in use. The
 prefix (`mesos.prefix`) and Marathon's home, by default /usr/local and /usr/local/marathon, hold symlinks to the files
@@ -38,7 +36,7 @@ CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
 """The symlink to the bundled release, in a cluster with Apache Mesos.
 
-In such a cluster, the bundled release runs only Marathon and the ingress (the reverse proxy for apps).
+In such a cluster, the bundled release runs only Marathon and the ingress.
 """
 LINKER_CONFIG = "/etc/ld.so.conf.d/mesos.conf"
 """The file that tells the linker where libmesos.so is. Only Debian-based systems search /usr/local/lib by default."""
@@ -95,14 +93,13 @@ def bundled_release(cluster: Cluster) -> str:
 
 def find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     """Return the version of the bundled runtime that a host uses, or "" if it has none."""
-    link_path = bundled_release(cluster)
+    current_link = bundled_release(cluster)
     digests = dict(facts.releases)
 
-    # `link_path` is the symlink to the release in use. `digests` has a SHA-256 for each unpacked release and for that
-    # symlink, by path. So the folder in use is the path with the same digest as the symlink. Its name is VERSION-BUILD,
-    # where BUILD is the start of the digest.
+    # `digests` has a SHA-256 for each unpacked release and for the symlink, by path. So the folder in use is the path
+    # with the same digest as the symlink. Its name is VERSION-BUILD, where BUILD is the start of the digest.
     for path, digest in digests.items():
-        if digest == digests.get(link_path) and path.endswith(f"-{digest[:8]}"):
+        if digest == digests.get(current_link) and path.endswith(f"-{digest[:8]}"):
             return posixpath.basename(path).rpartition("-")[0]
     return ""
 
@@ -152,11 +149,11 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     """Return the resources that unpack a host's releases and point the symlinks to them.
 
     With the bundled runtime there is one release. With another distribution, a host may also get the bundled release,
-    which then runs only Marathon and the ingress (the reverse proxy for apps).
+    which then runs only Marathon and the ingress.
     """
     source, services = cluster.distribution, runtime_programs.services_of(host)
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
-    # A `Bundle` is a release as a tarball. The bundled runtime is packed once for each platform (CPU, libc and Python).
+    # The bundled runtime is packed once for each platform (CPU, libc and Python).
     bundled_archive = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
         return _install_bundled_release(bundled_archive, CURRENT, services) if bundled_archive else []
@@ -254,9 +251,11 @@ def _link_release_part(
     `_link_missing_libraries` are kept.
     """
     # The fragments from `link_scripts` define two shell functions. `wanted` prints the files that should have a link,
-    # and `placed` prints the existing links. `others` is shell code that adjusts the output of `wanted`.
-    others = link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
-    values = {**part._asdict(), "prefix": sh(prefix), "others": others}
+    # and `placed` prints the existing links.
+    adjust_wanted = (
+        link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
+    )
+    values = {**part._asdict(), "prefix": sh(prefix), "others": adjust_wanted}
 
     check = link_scripts.DEFINE_WANTED + link_scripts.DEFINE_PLACED + '[ "$(wanted | sort)" = "$(placed | sort)" ]'
     if must_exist:

@@ -1,9 +1,9 @@
 """Timeout flags that keep tasks and volumes alive, however long an agent or Marathon is down.
 
-They are set only for the bundled runtime, which is mesosctl's own implementation of Mesos and Marathon.
-`Capability.ENDLESS_ABSENCE` means that a cluster's masters and agents are of that runtime. Its programs have the same
-defaults as Apache's, which kill tasks after 15 minutes without their agent, and after a week without Marathon. Every
-release of the runtime knows these flags, and flags in the inventory override them. See docs/reference/timeouts.md.
+They are set only for the bundled runtime. `Capability.ENDLESS_ABSENCE` means that a cluster's masters and agents are of
+that runtime. The bundled runtime's programs have the same defaults as Apache's, which kill tasks after 15 minutes
+without their agent, and after a week without Marathon. Every release of the runtime knows these flags, and flags in the
+inventory override them. See docs/reference/timeouts.md.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Decides which hosts run the bundled runtime, and which Python interpreter runs it on each host.
 
-The bundled runtime is mesosctl's own implementation of Mesos and Marathon, written in Python. If a host already has an
-interpreter that is new enough, the runtime uses that interpreter. Otherwise mesosctl installs the operating system's
-Python package. The decisions are made from `Facts`, which is what a host has reported about itself.
+If a host already has an interpreter that is new enough, the runtime uses that interpreter. Otherwise mesosctl installs
+the operating system's Python package.
 """
 
 from __future__ import annotations
@@ -49,9 +48,9 @@ def runs_mesos(host: Host) -> bool:
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether mesosctl installs the bundled runtime on a host.
 
-    A cluster with another distribution of Mesos still needs the runtime on the hosts of Marathon and of the ingress (a
-    reverse proxy for apps). There are two exceptions. Either the operator has installed another Marathon on the host,
-    or the inventory's tarball of Mesos already contains the bundled runtime.
+    A cluster with another distribution of Mesos still needs the runtime on the hosts of Marathon and of the ingress.
+    There are two exceptions. Either the operator has installed another Marathon on the host, or the inventory's tarball
+    of Mesos already contains the bundled runtime.
     """
     source = cluster.distribution
     if source == "bundled":

@@ -2,9 +2,6 @@
 
 The previous release is kept, so that going back to it needs no upload. While an upgrade can still be rolled back, the
 release from before that upgrade is kept too. Any other release is kept for as long as an executor runs from it.
-
-The functions here return resources. A resource has a shell command that checks the host (`check`), a command that
-changes the host if the check fails (`apply`), and optionally a command that uninstalls (`revert`).
 """
 
 from __future__ import annotations

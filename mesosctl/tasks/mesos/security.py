@@ -5,11 +5,9 @@ A master gets all credentials of the inventory. An agent gets its own credential
 the credentials that its API accepts. An agent also has a key for signing its executors' tokens. That key is created on
 the agent's host, and never leaves the host.
 
-In a cluster with `secure: true`, mesosctl generates the secrets and keeps them in `cluster.vault`. One complete set of
-secrets is a *generation*. During a rotation the vault has two generations, and the first is in use.
+In a cluster with `secure: true`, mesosctl generates the secrets and keeps them in `cluster.vault`.
 
 A secured cluster also has *login files*, if it runs mesosctl's own implementation of Mesos (`logins.uses_login_files`).
-A login file lists accounts with hashes of their passwords, and is reread without a restart.
 """
 
 from __future__ import annotations
@@ -118,8 +116,7 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
     # This host's own passwords, one for each generation. They exist only in a cluster with login files.
     passwords = cluster.vault.derive_passwords(principal) if cluster.vault and logins.uses_login_files(cluster) else ()
 
-    # Agents can be switched from one shared credential to their own credentials. `shared_login.agents` lists the hosts
-    # that must still use the shared credential.
+    # Agents can be switched from one shared credential to their own credentials.
     if logins.agents_have_own_credentials(cluster) and host.name not in cluster.shared_login.agents:
         contents["credential"] = json.dumps({"principal": principal, "secret": passwords[0]})
     elif authentication.agents:

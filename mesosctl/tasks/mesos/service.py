@@ -1,13 +1,11 @@
 """Declares the system services of Mesos masters and agents, and builds shell commands that query both over HTTP.
 
-Nothing here touches a host. The first half of the module returns resources, which describe a host's desired state:
-systemd units or init scripts, and the services themselves. The units start the programs through a launcher script that
-reads Mesos' environment files, so the same units work for every distribution of Mesos. A *program* is `mesos-master` or
-`mesos-agent`, and `Facts` is what a host has reported about itself.
+Nothing here touches a host. The first half of the module returns resources: systemd units or init scripts, and the
+services themselves. The units start the programs through a launcher script that reads Mesos' environment files, so the
+same units work for every distribution of Mesos.
 
 The second half returns shell commands for readiness checks and for `mesosctl status`. The commands use endpoints such
-as `/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints. "Bundled" refers to mesosctl's
-own implementation of Mesos.
+as `/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints.
 """
 
 from __future__ import annotations
@@ -184,8 +182,7 @@ def _build_service_removal(program: str, facts: Facts) -> list[Resource]:
         FileReverted(path=_unit_path(program, facts)),
     ]
 
-    # Stopping the agent's service would leave its tasks running, so the tasks are stopped first. `facts.enabled` lists
-    # the services that mesosctl has enabled on the host.
+    # Stopping the agent's service would leave its tasks running, so the tasks are stopped first.
     if program == AGENT and AGENT in facts.enabled:
         function_definitions = build_task_functions(facts)
         name = f"tasks of {AGENT} have ended"

@@ -1,7 +1,7 @@
 """Replaces Apache Mesos' start and stop scripts, such as mesos-start-cluster.sh, with mesosctl's own.
 
 Apache's scripts do not know about the systemd units. They stop programs with `killall`, and systemd then starts them
-again. The replacements are the scripts that ship with the bundled runtime, mesosctl's own implementation of Mesos.
+again. The replacements are the scripts that ship with the bundled runtime.
 """
 
 from __future__ import annotations

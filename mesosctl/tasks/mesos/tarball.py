@@ -1,7 +1,4 @@
-"""Tells whether a Mesos tarball contains Apache Mesos or the bundled runtime.
-
-The bundled runtime is mesosctl's own implementation of Mesos.
-"""
+"""Tells whether a Mesos tarball contains Apache Mesos or the bundled runtime."""
 
 from __future__ import annotations
 

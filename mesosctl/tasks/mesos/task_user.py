@@ -2,9 +2,6 @@
 
 `hardening.task_user` is the default account, and mesosctl creates it. With `hardening.group_users`, each top-level
 group of apps gets its own "group account". The agents create the group accounts when they need them.
-
-This module returns the flags for both features. It also returns resources, which describe the desired state of a host.
-The resources create the default account, and delete both kinds of account when mesosctl uninstalls the host.
 """
 
 from __future__ import annotations

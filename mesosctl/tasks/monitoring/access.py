@@ -1,8 +1,7 @@
 """TLS and passwords for Prometheus, Alertmanager and the node exporters.
 
 Monitoring is *protected* if the cluster is secured and `hardening.protect_monitoring` is on. The passwords are then
-derived from the cluster's vault, which is its store of generated secrets. `vault.derive_passwords(name)` returns a
-user's passwords, with the current password first. There is a second password only during a rotation.
+derived from the cluster's vault.
 
 This module builds each program's web configuration file, in the format of "HTTPS and authentication" in Prometheus'
 documentation. The programs read these files again for every connection, so replacing the secrets restarts nothing.

@@ -1,11 +1,8 @@
 """Installs and configures Alertmanager, which sends Prometheus' alerts to webhooks and by mail.
 
-Alertmanager runs on the hosts with the role `monitoring`, but only if the inventory lists receivers for alerts. The
-functions here do not touch a host. They return resources, which describe a host's desired state, and shell commands
-that query Alertmanager on a host.
+Alertmanager runs on the hosts with the role `monitoring`, but only if the inventory lists receivers for alerts.
 
-Monitoring is *protected* if it uses TLS and passwords. Several protected Alertmanagers "gossip": they talk to each
-other, so that only one of them sends each alert.
+Several protected Alertmanagers "gossip": they talk to each other, so that only one of them sends each alert.
 
 For the file formats, see "Configuration" and "HTTPS and authentication" in Alertmanager's documentation.
 """

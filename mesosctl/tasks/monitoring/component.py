@@ -200,7 +200,6 @@ def judge_monitoring(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitorin
     if not statuses:
         return None
 
-    # `standings` maps each of a host's roles to what the role's service has reported, here a `PrometheusState`.
     states = {name: status.standings.get(Role.MONITORING) for name, status in statuses.items()}
     ready = {name: state for name, state in states.items() if isinstance(state, PrometheusState) and state.ready}
     missing = tuple(name for name in statuses if name not in ready)

@@ -3,9 +3,7 @@
 The named tuples here hold the values for the templates of prometheus.yml and rules.yml. For those formats, see
 "Configuration" and "Alerting rules" in Prometheus' documentation.
 
-Monitoring is *protected* if it uses TLS and passwords. "Bundled" refers to mesosctl's own implementation of Mesos and
-Marathon. The bundled programs serve metrics in Prometheus' format, but Apache Mesos does not. `cluster.vault` holds the
-generated secrets of a secured cluster, and is None if the cluster is not secured.
+The bundled programs serve metrics in Prometheus' format, but Apache Mesos does not.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """What Prometheus, Alertmanager and the node exporter have in common: their installation and their systemd services.
 
 Each program comes from a Debian or Ubuntu package, unless the inventory names a release tarball for it. `find_refusals`
-reports why a host cannot get the programs. The other functions return resources, which describe a host's desired state.
+reports why a host cannot get the programs.
 """
 
 from __future__ import annotations

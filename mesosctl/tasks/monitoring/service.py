@@ -1,7 +1,6 @@
 """Installs Prometheus and Alertmanager on the hosts with the role `monitoring`, and a node exporter on every host.
 
-The functions here do not touch a host. They return resources, which describe the host's desired state. All services
-have names that begin with `mesos-`, so that an existing Prometheus is left alone.
+All services have names that begin with `mesos-`, so that an existing Prometheus is left alone.
 
 mesosctl's own masters, agents and Marathon serve metrics in Prometheus' format. Apache's masters and agents cannot do
 that, and Debian's ZooKeeper package lacks the Prometheus provider. So the small service `mesos-metrics` polls these
@@ -96,7 +95,7 @@ class PollCommands(NamedTuple):
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install the monitoring services that a host needs, and remove the other services.
 
-    A service is removed only if mesosctl has enabled it on the host. `facts.enabled` lists those services.
+    A service is removed only if mesosctl has enabled it on the host.
     """
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []

@@ -166,7 +166,6 @@ def judge_resolvers(cluster: Cluster, hosts: Sequence[HostStatus]) -> ResolversH
     if not statuses:
         return None
 
-    # `standings` maps each of a host's roles to what the role's service has reported, here a `ResolverState`.
     states = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
     working = {name: state for name, state in states.items() if isinstance(state, ResolverState) and state.resolving}
 
@@ -205,7 +204,6 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the files and settings that `mesosctl reset` removes, or nothing if the host never had a resolver."""
-    # `ownership.paths` are the paths that mesosctl has created or changed on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []
     files = (FileReverted(path=path) for path in service.FILES)

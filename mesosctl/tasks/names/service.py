@@ -8,9 +8,6 @@ namespace, which network.sh creates and connects to the host.
 
 The controller also writes the resolv.conf for tasks. The Mesos agent notices that file without any flag, so turning
 this feature on does not restart the agent.
-
-The functions here do not touch a host. They return shell commands, and resources that describe the host's desired
-state. `Facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -240,8 +237,8 @@ def _marathon_login(cluster: Cluster) -> str:
     The controller never gets the password of Marathon's administrator. If Marathon requires a password but cannot have
     this separate account, mesosctl rejects the inventory.
     """
-    # `cluster.vault` holds the generated secrets of a secured cluster. `NAMES` is the controller's user name. Marathon
-    # knows that user only if it has a file of accounts (its flag `--logins`).
+    # `NAMES` is the controller's user name. Marathon knows that user only if it has a file of accounts (its flag
+    # `--logins`).
     if not (cluster.vault and logins.flags(cluster, Role.MARATHON)):
         return ""
     password_in_use = cluster.vault.derive_passwords(NAMES)[0]

@@ -22,11 +22,6 @@ places of all hosts are also stored together, as `cluster.origins.learned.places
     RESOLVED   the other hosts get the address from DNS, so they notice if the DNS record changes
     FOUND      mesosctl has found the address, and writes it into the other hosts' /etc/hosts
     NAME       an earlier release of mesosctl has configured the services with the host's name, and they keep that name
-
-`host.ip` is the IP address in `host.place`, or the entry if `host.place` is None.
-
-The decisions are based on *facts*: what each host has reported over SSH, such as its interfaces and how it resolves
-the other entries. A host that could not be reached has no facts.
 """
 
 from __future__ import annotations
@@ -66,9 +61,9 @@ def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 def forget_addresses_of_former_members(cluster: Cluster) -> Cluster:
     """Return the cluster without the addresses of hosts that have left the cluster.
 
-    A host has left if it is neither in the inventory nor in `cluster.record`. The record is a list of the cluster's
-    hosts that is stored in the cluster itself. A host that was only deleted from the inventory is still in the record.
-    That host keeps its address, because `mesosctl remove` and `replace` need the address.
+    A host has left if it is neither in the inventory nor in `cluster.record`. A host that was only deleted from the
+    inventory is still in the record. That host keeps its address, because `mesosctl remove` and `replace` need the
+    address.
     """
     members = {host.entry for host in cluster.hosts}
     if cluster.record:

@@ -39,7 +39,6 @@ def has_line(host: Host) -> bool:
     A name that DNS already resolves gets no line. If DNS later pointed the name to a new address, the line would hide
     that change from all programs on the hosts, including ssh.
     """
-    # `host.entry` is how the inventory lists the host. `is_in_dns` tells whether DNS resolves that entry.
     is_resolved = is_in_dns(host) and host.name == host.entry
     # A "foreign address" is a public or loopback address that only mesosctl's SSH connection uses.
     is_name = not (is_address(host.name) or is_named_after_ssh_only_address(host))

@@ -24,7 +24,5 @@ def resolve_ssh_ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         if port != host.ssh.port:
             differing.append((host.name, port))
 
-    # `origins.learned` holds the values that come from the hosts and not from the inventory. `apply_learned` returns a
-    # cluster whose hosts have these values.
     known = replace(cluster.origins.learned, ssh_ports=tuple(sorted(differing)))
     return cluster if known == cluster.origins.learned else learned.apply_learned(cluster, known)

@@ -1,8 +1,7 @@
 """Installs the packages of unbound and HAProxy, and keeps the systemd units of those packages from running.
 
-mesosctl runs these programs from its own services. Service discovery (the role `names`) uses both, and the ingress (a
-reverse proxy for apps) uses HAProxy. The functions return resources, which describe a host's desired state. A
-`Command` is a resource whose shell code `apply` runs if its `check` fails.
+mesosctl runs these programs from its own services. Service discovery (the role `names`) uses both, and the ingress uses
+HAProxy.
 
 The packages are installed at one of two times:
 

@@ -2,9 +2,6 @@
 
 Coreutils, sed, grep, awk, bash and systemd's tools are taken for granted, because the package managers depend on them.
 A tool that is already on the host is accepted, however it was installed.
-
-Hosts without internet access get their packages from an offline *bundle*, an archive that the operator prepares.
-`Facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -84,8 +81,7 @@ def _is_needed(cluster: Cluster, tool: Tool) -> bool:
 
     # A decompressor is needed only if a tarball somewhere in the inventory has its suffix.
     mesos_tarball = cluster.distribution.file if isinstance(cluster.distribution, MesosTarball) else None
-    # `cluster.own` holds the inventory's sections for optional components, such as `monitoring`. Any value in those
-    # sections may be a tarball.
+    # Any value in the optional components' sections may be a tarball.
     section_values = [getattr(section, key) for section in cluster.own.values() for key in section.__dataclass_fields__]
     return any(
         isinstance(source, Tarball) and source.location.endswith(tool.suffix)

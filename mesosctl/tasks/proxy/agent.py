@@ -5,8 +5,6 @@ the agent reads them from. This module restarts an agent that still runs with ot
 
 Docker tasks get the variables from `CONTAINER_PROXY_FILE`. Only mesosctl's own implementation of the agent reads this
 file. That agent rereads the file each time it launches a task, and so needs no restart.
-
-A `Resource` describes a desired state of a host, such as a file, which mesosctl later brings about.
 """
 
 from __future__ import annotations

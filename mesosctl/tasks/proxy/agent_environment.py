@@ -29,7 +29,6 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         content = _render_variables(cluster) if tools.configures_agent else _WITHOUT_PROXY
         return [File(path=AGENT_PROXY_FILE, content=content, mode="0600", notify=notify)]
 
-    # `ownership.paths` are the files that mesosctl has written on the host.
     may_have_file = host.has(Role.AGENT) or AGENT_PROXY_FILE in facts.ownership.paths
     return [FileReverted(path=AGENT_PROXY_FILE, notify=notify)] if may_have_file else []
 

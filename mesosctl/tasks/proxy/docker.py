@@ -6,10 +6,9 @@ still reads it. For the formats, see Environment= and EnvironmentFile= in system
 
 Docker's NO_PROXY also lists the *nodes*, which are the hosts of the cluster.
 
-The first half of the module returns resources, which describe a host's desired state. The second half serves three
-commands. `proxy show` compares Docker's settings with the inventory. `proxy test` checks which addresses Docker would
-reach through the proxy. `init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers
-both halves.
+The first half of the module returns resources. The second half serves three commands. `proxy show` compares Docker's
+settings with the inventory. `proxy test` checks which addresses Docker would reach through the proxy. `init --from`
+reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers both halves.
 """
 
 from __future__ import annotations

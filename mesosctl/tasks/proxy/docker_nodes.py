@@ -33,7 +33,6 @@ def parse_no_proxy(text: str) -> list[str]:
 
 def differs_only_in_nodes(cluster: Cluster, current_text: str, desired_text: str) -> bool:
     """Return whether the current and the desired text of Docker's file are the same, except perhaps for the nodes."""
-    # `no_proxy.nodes` is the inventory's switch for listing the nodes in NO_PROXY.
     if not cluster.proxy.no_proxy.nodes or _list_other_settings(current_text) != _list_other_settings(desired_text):
         return False
 

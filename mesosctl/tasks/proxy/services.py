@@ -3,9 +3,7 @@
 `mesosctl proxy set` and `proxy unset` use this module, because they must change only the proxy settings. `bootstrap`
 configures these services completely, and so does not need the module.
 
-Each function returns resources, which describe a host's desired state. A `File` resource writes a service's proxy
-settings. A `Service` resource restarts the service if any of its files has changed. No function installs a service, or
-starts a stopped service. `facts.enabled` lists the services that mesosctl has already enabled on the host.
+No function installs a service, or starts a stopped service.
 """
 
 from __future__ import annotations
@@ -29,7 +27,7 @@ def agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
 
 def ingress_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the settings file of the ingress (the reverse proxy for apps), if the ingress orders ACME certificates.
+    """Return the settings file of the ingress, if the ingress orders ACME certificates.
 
     The ingress reaches the ACME server through the proxy. Its settings file also refers to certificate files, so any
     certificate file that the host does not have yet is returned too.
@@ -37,7 +35,6 @@ def ingress_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     if not (host.has(Role.INGRESS) and cluster.settings(Ingress).acme and ingress_service.SERVICE in facts.enabled):
         return []
 
-    # `ownership.paths` are the files that mesosctl has already written on the host.
     missing = ingress_service.build_certificate_files(cluster, host).keys() - facts.ownership.paths
     paths = {*missing, ingress_service.SETTINGS_FILE}
     declared = ingress_service.resources(cluster, host, facts)

@@ -1,8 +1,7 @@
 """The cluster record: what a cluster remembers about itself, so that it can be managed from any machine.
 
-A *control machine* is one on which mesosctl runs. A *server* is here a host with ZooKeeper or a master. The servers
-keep the record (`mesosctl.model.record`), the masters keep the passwords, and each host has its own certificate. Only
-the CA's private key is on no host.
+The hosts with ZooKeeper or a master keep the record (`mesosctl.model.record`), the masters keep the passwords, and each
+host has its own certificate. Only the CA's private key is on no host.
 
     recall        finds the newest record, and applies it to a cluster
     certificates  merges the passwords and certificates, and issues the missing ones

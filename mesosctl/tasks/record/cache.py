@@ -1,12 +1,7 @@
 """Caches the cluster record on the machine that runs mesosctl, for commands that work without contacting a host.
 
-The *record* is a file that describes the cluster. It lists the cluster's hosts (its `members`) with their addresses and
-SSH host keys, and the cluster's certificates. Only some hosts keep a copy of the record: the *servers*, which run
-ZooKeeper or a Mesos master.
-
-The cache is in the cluster's local *state folder*. That folder also holds the accounts of `mesosctl user`, and the
-*vault*, which is the cluster's CA and passwords. `ClusterState` has the paths of the files in the folder. All functions
-raise MesosctlError if the folder cannot be read or written.
+The cache is in the cluster's local *state folder*. All functions raise MesosctlError if the folder cannot be read or
+written.
 """
 
 from __future__ import annotations
@@ -44,8 +39,7 @@ RouteCheck = Callable[[Host], bool]
 def refresh_from_servers(cluster: Cluster, facts: Mapping[str, Facts], has_system_route: RouteCheck) -> None:
     """Update the state folder with the record, accounts and passwords that the servers have now.
 
-    `facts` is what each host has just reported, by host name. Changes that the present run is only planning to make are
-    not stored.
+    Changes that the present run is only planning to make are not stored.
     """
     if not recall.list_server_records(cluster, facts):
         return
@@ -79,8 +73,6 @@ def store_record(cluster: Cluster, record: Record, has_system_route: RouteCheck)
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
         if read_cached(state) != record:
-            # `learned` has the values that come from the hosts and not from the inventory, such as addresses and
-            # ZooKeeper ids.
             write_private(state.learned, learned.format_learned(record.learned))
             write_private(state.record, f"{format_record(record)}\n")
         _append_missing_lines(
@@ -176,7 +168,7 @@ def _list_missing_host_keys(
     pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
     hosts_by_entry = {host.entry: host for host in cluster.hosts}
 
-    # A host's `entry` is the name or address that the inventory lists. The record stores the entry as `member.address`.
+    # The record stores the entry as `member.address`.
     lines = []
     for member in record.members:
         names = dict.fromkeys((member.address, member.name))

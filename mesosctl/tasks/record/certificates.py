@@ -1,11 +1,7 @@
 """Assembles the current passwords of a secured cluster, and a certificate for each host.
 
-The passwords, the certificates and the CA together are the cluster's *vault*. No single machine is sure to have the
-whole vault. The masters keep the passwords, and each host keeps its own certificate. Only machines that run mesosctl
-have the CA's private key.
-
-The *cluster record*, a file on the servers, lists which certificates were issued and revoked. `facts` is what each host
-has reported, by host name.
+No single machine is sure to have the whole vault. The masters keep the passwords, and each host keeps its own
+certificate. Only machines that run mesosctl have the CA's private key.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
 """Finds out from the hosts which edition of the defaults a cluster has, and whether the cluster is new.
 
-An *edition* is a numbered set of default values for the inventory's keys. The inventory chooses it with the key
-`defaults`, so `cluster.defaults` is that number. An existing cluster keeps its edition when mesosctl is upgraded.
-
-The number is stored in two places. The servers (the hosts with ZooKeeper or a master) keep a *cluster record*, and
-every host keeps a small identity file. `facts` is what each host has reported, by host name. In a host's facts,
-`record.copy` is its copy of the cluster record, and `identity.record` is its identity file.
+The edition is stored in two places. The servers (the hosts with ZooKeeper or a master) keep a *cluster record*, and
+every host keeps a small identity file.
 """
 
 from __future__ import annotations
@@ -69,7 +65,6 @@ def is_unused_host(facts: Facts) -> bool:
     """Return whether a host has never been part of a cluster. Installed packages do not count."""
     mesos, zookeeper = facts.mesos, facts.zookeeper
     was_set_up_by_mesosctl = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
-    # `foreign_services` are running Mesos programs that mesosctl has not started.
     has_run = mesos.foreign_services or any(program and program.started for program in (mesos.master, mesos.agent))
     has_mesos_data = mesos.data or mesos.tasks or mesos.volume_paths or mesos.registered_as
     has_zookeeper_data = any(directory.logs or directory.commits for directory in zookeeper.directories.values())

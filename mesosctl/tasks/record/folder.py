@@ -1,13 +1,9 @@
 """Moves a cluster to a new state folder if its present folder belongs to another cluster with the same name.
 
-A *state folder* holds a cluster's keys and secrets on the machine that runs mesosctl. It also caches the cluster's
-*record*, a file with the cluster's id and its hosts (`members`). The record's originals are on the *servers*, which are
-the hosts with ZooKeeper or a Mesos master. mesosctl finds the folder by the cluster's name, so two clusters with the
-same name start out with the same folder.
+mesosctl finds the folder by the cluster's name, so two clusters with the same name start out with the same folder.
 
-To tell which cluster owns the folder, this module compares the folder with `facts`, which is what each host has
-reported. Servers are compared by their *routes*. A route is a server's address together with the way to reach the
-server over SSH.
+To tell which cluster owns the folder, this module compares the folder with `facts`. Servers are compared by their
+*routes*. A route is a server's address together with the way to reach the server over SSH.
 """
 
 from __future__ import annotations

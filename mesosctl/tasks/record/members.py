@@ -1,13 +1,6 @@
 """Compares the hosts of an inventory with the members in the cluster record.
 
-The record is a file that the cluster's ZooKeeper and master hosts ("servers") keep. Its *members* are the hosts that
-belong to the cluster. A member is *unlisted* if the inventory no longer has it.
-
-A host's *entry* (`host.entry`) is the name or address that the inventory lists. The record identifies a member by the
-same text, but calls that field `address`. So `member.address` and `change.address` are compared with `host.entry`. The
-other hosts may reach a host at a different address, which is in `host.place`.
-
-`facts` is what each host has reported over SSH, by host name. A host that has not answered is missing from `facts`.
+A member is *unlisted* if the inventory no longer has it.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
 """Finds the newest cluster record, and applies it to the cluster that the inventory declares.
 
-The *record* is what the servers (the hosts with ZooKeeper or a master) remember about their cluster. Each server has a
-copy, and each machine that runs mesosctl caches another copy. Besides, every host has a small *identity file* with its
-cluster's name and id.
-
-`facts` is what each host has reported over SSH, by host name. In a host's facts, `record.copy` is its copy of the
-record, and `identity.record` is its identity file.
+Each host with ZooKeeper or a master has a copy, and each machine that runs mesosctl caches another copy. Besides, every
+host has a small *identity file* with its cluster's name and id.
 
 Only servers are trusted with information about the cluster, because whoever runs tasks may be root on an agent.
 """
@@ -144,7 +140,7 @@ def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 def _add_recorded_host_keys(hosts: tuple[Host, ...], record: Record) -> tuple[Host, ...]:
     """Return the hosts, after filling in the record's SSH host keys where this machine knows no keys yet."""
-    # A host's `entry` is the name or address that the inventory lists. The record stores the entry as `member.address`.
+    # The record stores the entry as `member.address`.
     recorded = {member.address: member.host_keys for member in record.members if member.host_keys}
     return tuple(
         replace(host, host_keys=recorded[host.entry]) if host.entry in recorded and not host.host_keys else host

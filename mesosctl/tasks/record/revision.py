@@ -1,11 +1,7 @@
 """Plans the next revision of the cluster record, and the resources that store it on the servers.
 
-The *record* lists the cluster's hosts (its `members`), certificates and revoked keys. The *servers* are the hosts with
-ZooKeeper or a Mesos master. Every server keeps a copy of the record, and the masters also keep a file with the
-cluster's passwords. With these two files, mesosctl can manage the cluster from any machine.
-
-A *resource* is a desired state of a host, here a shell command that writes or deletes one of the two files. `facts` is
-what each host has reported, and `cluster.vault` holds the CA, certificates and passwords of a secured cluster.
+Every host with ZooKeeper or a master keeps a copy of the record, and the masters also keep a file with the cluster's
+passwords. With these two files, mesosctl can manage the cluster from any machine.
 
 mesosctl normally lists the files that it writes in a manifest on the host, and a rollback restores their older
 versions. These two files are deliberately not listed, so that neither a rollback nor an earlier release of mesosctl
@@ -132,7 +128,7 @@ def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
 
 def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
     """Return the record with the inventory's members and their addresses. New membership changes are appended."""
-    # A host's `entry` is the name or address that the inventory lists. The record stores the entry as `member.address`.
+    # The record stores the entry as `member.address`.
     declared = members.plan_members(cluster, record, facts, reached=facts.keys())
     entries = {member.address for member in declared}
     # Record a change if its host is a member, or if the change is a removal (no roles `after`). That leaves out a new

@@ -1,11 +1,7 @@
 """Safety checks, which refuse a run that would lose data or cannot work, before any host is changed.
 
-A run applies *stages*, such as `packages` or `agents`. Each stage sets up some *components*, such as Docker or the
-proxy. The table `CHECKS` says which components each check protects. A command that changes a component must pass all
-checks that protect the component, so commands do not choose their checks themselves.
-
-A check gets a `SurveyedRun`, which has the inventory and the *facts* that the hosts have reported. The check yields a
-`Problem`, also called a *refusal*, for each reason to stop the run.
+The table `CHECKS` says which components each check protects. A command that changes a component must pass all checks
+that protect the component, so commands do not choose their checks themselves.
 
 The check in `identity` is not in the table, because it runs before everything else: nothing is even planned for hosts
 that belong to another cluster.

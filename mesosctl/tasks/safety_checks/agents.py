@@ -4,9 +4,7 @@ After a restart, an agent finds its tasks through the checkpoints in its work_di
 address, and keeps the settings that it was started with. So after certain changes of the agent's flags, the agent and
 its executors can no longer find each other.
 
-The checks compare the flags that an agent has now with the flags that the inventory would give it. The present flags
-are in `facts`, which the agent's host has reported. Each reason to stop is a `Problem`, called a refusal. If a refusal
-has `may_be_accepted`, the operator can override it with `--accept`.
+The checks compare the flags that an agent has now with the flags that the inventory would give it.
 """
 
 from __future__ import annotations

@@ -1,13 +1,11 @@
 """Safety checks that compare the certificate authority (CA) on this machine with the CA that the hosts trust.
 
-"This machine" is the machine that runs mesosctl. Several machines may manage one secured cluster. Each has a *vault*
-with the CA and the cluster's passwords. A vault may be out of date, or may lack the CA's private key (`vault.signer` is
-then None). The checks keep such a machine from installing the wrong secrets. They yield `Problem`s, which stop the run
-unless they are warnings. A *server* is a host with ZooKeeper or a Mesos master.
+"This machine" is the machine that runs mesosctl. Several machines may manage one secured cluster. A machine's vault may
+be out of date, or may lack the CA's private key (`vault.signer` is then None). The checks keep such a machine from
+installing the wrong secrets. They yield `Problem`s, which stop the run unless they are warnings.
 
 A *rotation* replaces the CA and the passwords in three steps. The hosts first trust the new CA too, then use the new
-CA, and finally drop the old CA. Meanwhile the vault has two *generations* of secrets. In every list of CAs or
-generations, the first item is in use. `vault.retired` has the fingerprints of the CAs that rotations have replaced.
+CA, and finally drop the old CA. In every list of CAs or generations, the first item is in use.
 """
 
 from __future__ import annotations
@@ -200,8 +198,7 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
     if not vault or vault.signer:
         return ()
 
-    # Only certificates that belong on a host count here. `vault.hosts` has the existing certificates, by the name of
-    # the host or service that holds each.
+    # Only certificates that belong on a host count here.
     needed_certificates = (
         needed
         for needed in list_needed_certificates(cluster, cluster.settings(Ingress).domains)

@@ -1,9 +1,4 @@
-"""The types for declaring safety checks. The table of all checks is in this package's `__init__.py`.
-
-A safety check examines a planned run before any host is changed. It yields a `Problem`, called a *refusal*, for each
-reason to stop the run. The check's input is a `SurveyedRun`. *Facts* are what a host has reported about itself over
-SSH. A run applies *stages*, such as `packages`, and each stage sets up some *components*, such as Docker.
-"""
+"""The types for declaring safety checks. The table of all checks is in this package's `__init__.py`."""
 
 from __future__ import annotations
 

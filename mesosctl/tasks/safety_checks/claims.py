@@ -2,10 +2,10 @@
 
 The safety check `ownership` refuses a host if any of these things already belongs to another program.
 
-The claims are derived from the run's resources, which describe the desired state of the host. So adding a service to
-mesosctl needs no change here. A service counts as mesosctl's if the run writes its unit. A file counts as that
-service's configuration if a change of the file restarts the service. Files that are shared by design, such as
-/etc/hosts or Docker's settings, restart none of these services, and so are not claimed.
+The claims are derived from the run's resources. So adding a service to mesosctl needs no change here. A service counts
+as mesosctl's if the run writes its unit. A file counts as that service's configuration if a change of the file restarts
+the service. Files that are shared by design, such as /etc/hosts or Docker's settings, restart none of these services,
+and so are not claimed.
 """
 
 from __future__ import annotations

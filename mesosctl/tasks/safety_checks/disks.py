@@ -17,7 +17,7 @@ from mesosctl.support.text import list_some, quoted_if_unprintable
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a refusal for each unusable data disk. `facts` is what each host has reported, by host name."""
+    """Yield a refusal for each unusable data disk."""
     for host in cluster.with_role(Role.AGENT):
         present = facts[host.name].disks if host.name in facts else {}
         for disk in cluster.agent(host).disks:

@@ -1,8 +1,7 @@
 """Refuses to switch a running cluster between Apache Mesos and the bundled runtime.
 
-A *runtime* is an implementation of Mesos and Marathon. There are two: Apache's, and the "bundled" runtime, which is
-mesosctl's own. They have the same APIs, but cannot read each other's registry, agent checkpoints or Marathon state.
-Changing to another release of the same runtime is an upgrade, and is not refused here.
+The two have the same APIs, but cannot read each other's registry, agent checkpoints or Marathon state. Changing to
+another release of the same runtime is an upgrade, and is not refused here.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from mesosctl.tasks.safety_checks import runtime
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal if the inventory would change the runtime of a master, agent or Marathon that has already run.
 
-    Hosts with the same change of runtime share one refusal. `facts` is what each host has reported, by host name.
+    Hosts with the same change of runtime share one refusal.
 
     The function also refuses to install Clusterd, a fork of Apache Mesos, on an operating system that has no Clusterd
     packages.

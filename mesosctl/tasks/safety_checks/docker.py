@@ -17,7 +17,7 @@ from mesosctl.tasks.docker import repository as docker_repository
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield the refusals for all agents. `facts` is what each host has reported, by host name.
+    """Yield the refusals for all agents.
 
     Three things are checked: the settings for registry mirrors, whether installed software prevents a usable engine,
     and whether the package source works on the host's system.

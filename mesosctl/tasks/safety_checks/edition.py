@@ -1,7 +1,6 @@
 """Refuses a change of the inventory's `defaults` that is probably unintended, or that a rollback could not undo.
 
-The key `defaults` selects an *edition*, a numbered set of default values for the other keys. The cluster's servers
-remember its edition. An inventory with an older edition is usually an outdated checkout.
+The cluster's servers remember its edition. An inventory with an older edition is usually an outdated checkout.
 
 A newer edition changes the hosts' configuration, and `mesosctl rollback` cannot undo that. So the edition must not be
 raised while an upgrade can still be rolled back.

@@ -5,8 +5,7 @@ refusal if the secrets on the machine that runs mesosctl are out of date, or bel
 
 A cluster is identified by an id, and not by its name. The id is in the cluster's *record*, a file on the *servers* (the
 hosts with ZooKeeper or a master). Every host also has a small *identity file*. That file has the cluster's name, id and
-servers, and the host's own addresses. In the facts that a host reports, `record.copy` is its copy of the record, and
-`identity.record` is its identity file.
+servers, and the host's own addresses.
 
 Hosts that an earlier release of mesosctl set up have no id. But every host is configured with the addresses of its
 servers, so hosts that share a server are taken to be one cluster. This also works while servers are being replaced,
@@ -245,8 +244,8 @@ def _check_swapped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     That happens if forwarded ports, SSH aliases or DNS records are swapped.
     """
     record = cluster.record or next(iter(recall.list_server_records(cluster, facts)), None)
-    # An "entry" is the address or name that the inventory lists for a host. The record stores the entry of each host
-    # (`members`) as `address`. A host's identity file stores the entry that the host had when it was installed.
+    # The record stores the entry of each host (`members`) as `address`. A host's identity file stores the entry that
+    # the host had when it was installed.
     entries = {member.name: member.address for member in record.members} if record else {}
     names = {entry: name for name, entry in entries.items()}
 

@@ -6,11 +6,6 @@ The checks refuse three mistakes:
 - A clone of a machine is listed in place of the original, although the original is still running.
 - A host would be renamed by accident.
 
-The cluster's ZooKeeper and master hosts keep a *record*. It lists the hosts that belong to the cluster, called
-*members*. A member is matched with a host of the inventory by its *entry*: the address or name that the inventory
-gives for the host. The entry is `host.entry` for a host, and `member.address` for a member. `facts` is what each host
-has reported, by host name.
-
 A host is declared in the lists of roles or in the mapping `hosts`, and the advice in the refusals differs accordingly.
 """
 
@@ -85,8 +80,6 @@ def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
     # Leave out the user and the port if they are the defaults.
     user = None if host.ssh.user == Ssh().user else host.ssh.user
     port = None if host.ssh.port == Ssh().port else host.ssh.port
-    # A `HostEntry` is a parsed line of a list of hosts, with a name, a user, an address and a port. `ssh.address` is
-    # set only if SSH must use another address than the entry.
     line = host_entry.parse(host.ssh.address) if host.ssh.address else HostEntry(host.entry, port=port)
     return host_entry.format_entry(line._replace(name=name, user=user))
 

@@ -1,9 +1,4 @@
-"""Refuses changes to Marathon that would make it lose its apps.
-
-These safety checks run before any host is changed. They compare the inventory with `facts`, which is what each
-reachable host has reported, by host name. They yield *refusals*: problems that stop the command unless the operator
-overrides them with `--accept`.
-"""
+"""Refuses changes to Marathon that would make it lose its apps."""
 
 from __future__ import annotations
 

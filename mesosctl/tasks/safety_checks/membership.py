@@ -1,12 +1,7 @@
 """Compares the inventory's hosts with the members in the cluster's record, and refuses unsafe differences.
 
-The *record* is a file on the cluster's ZooKeeper and master hosts. It lists the cluster's hosts, called *members*, and
-who has added or removed each member. The checks refuse an inventory that drops a member with services or tasks, that
-reverts a colleague's change, or that adds an unreachable ZooKeeper or master host.
-
-A host's *entry* is the address or name that the inventory lists. The record stores the entry as a member's `address`.
-`facts` is what each host has reported, by host name. A host's `facts.enabled` lists the services that mesosctl has
-enabled on that host. `SERVER_ROLES` are ZooKeeper, master and Marathon.
+The checks refuse an inventory that drops a member with services or tasks, that reverts a colleague's change, or that
+adds an unreachable ZooKeeper or master host.
 """
 
 from __future__ import annotations

@@ -10,9 +10,6 @@ freely.
 The `apache` runtime keeps the registry in a replicated log in the work_dir of every master. With such a log, a single
 run of mesosctl may change the set of masters or the quorum, but not both. The quorum may change only by 1 per run (see
 "Changing the master quorum" in Mesos' "Operational Guide").
-
-Each check yields *refusals*, problems that stop the command. `facts` is what each reachable host has reported, by host
-name. A host's `mesos.data` has the paths of the registries that exist on that host.
 """
 
 from __future__ import annotations

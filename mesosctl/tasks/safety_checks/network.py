@@ -1,8 +1,5 @@
 """Checks that the hosts of a cluster will be able to reach each other.
 
-A host's `entry` is the name or IP address that the inventory lists, and that mesosctl uses for SSH. Its `address` is
-what the other hosts connect to. The two may differ, for example as a public and a private address.
-
 The checks stop a command if the other hosts cannot reach a host at its `address`, or if Docker's bridge would hide
 addresses that a host needs. `mesosctl check` uses the same functions.
 """

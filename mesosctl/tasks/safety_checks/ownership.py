@@ -1,11 +1,6 @@
 """Keeps mesosctl from taking over files, directories or ports that belong to other software.
 
-Each host reports its *occupants*. An occupant is a systemd unit, configuration file, non-empty directory or listening
-process that is in the way of one of mesosctl's services. Things that mesosctl has recorded as its own are not
-occupants.
-
-This module turns the occupants into *refusals*, problems that stop the command. The operator can override most refusals
-with `--accept ID`.
+Each host reports its occupants (see `mesosctl.facts.ownership`). This module turns the occupants into refusals.
 """
 
 from __future__ import annotations
@@ -73,7 +68,6 @@ def _find_conflicts_on_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
             case ForeignListener():
                 yield _make_port_refusal(occupant)
             case ForeignDirectory():
-                # `data` are files that look like the service's own data, and `others` are unrelated files.
                 if occupant.data:
                     parts.append(f"the content of {occupant.path} ({_format_names(occupant.data)})")
                 if occupant.others:

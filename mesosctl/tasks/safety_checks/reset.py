@@ -20,7 +20,6 @@ def find_refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str,
     staying_by_address = {bracket_ipv6(alias): host.name for host in others for alias in (host.entry, host.address)}
 
     for host_facts in facts.values():
-        # `peers` are the servers in zoo.cfg. `ours` means that mesosctl has written that file.
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
         remaining = [staying_by_address[peer.address] for peer in peers.values() if peer.address in staying_by_address]
         is_majority = len(remaining) > len(peers) // 2

@@ -1,8 +1,7 @@
 """Checks that each host can get and run the software that the inventory declares for it.
 
 The checks cover ZooKeeper's package, preinstalled programs and Maven's settings. They also cover the Python and the
-kernel that mesosctl's own ("bundled") implementation of Mesos needs. They run before any host is changed, and yield
-*refusals*, problems that stop the command. `facts` is what each reachable host has reported, by host name.
+kernel that mesosctl's own ("bundled") implementation of Mesos needs.
 """
 
 from __future__ import annotations
@@ -110,8 +109,6 @@ def _check_preinstalled_programs(cluster: Cluster, facts: Mapping[str, Facts]) -
 
     for role, service in SERVICES.items():
         hosts = {host.name: facts[host.name].mesos for host in cluster.with_role(role) if host.name in facts}
-        # `foreign_services` are running programs that mesosctl has not started. `present` has the programs that exist
-        # at the declared path.
         missing = [
             name
             for name, mesos in hosts.items()

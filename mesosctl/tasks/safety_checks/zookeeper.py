@@ -1,11 +1,7 @@
 """Safety checks that protect the data of each ZooKeeper server, including a server that mesosctl did not install.
 
-The checks run before any host is changed, and yield *refusals*, problems that stop the command. They compare the
-inventory with `facts`, which is what each reachable host has reported, by host name. They cover servers that mesosctl
-did not install (*foreign* servers), unreadable or incomplete data, moves to another directory, and changes of server
-ids and ports. `zookeeper_members.py` checks changes of the ensemble's members.
-
-In a host's facts, `ours` means that mesosctl has written zoo.cfg, and `peers` are that file's `server.N` lines, by id.
+The checks cover servers that mesosctl did not install (*foreign* servers), unreadable or incomplete data, moves to
+another directory, and changes of server ids and ports. `zookeeper_members.py` checks changes of the ensemble's members.
 """
 
 from __future__ import annotations
@@ -127,7 +123,6 @@ def _check_transaction_log(host: Host, server: ZooKeeperFacts) -> Iterator[Probl
     """
     data, log = server.get_directory(server.data_dir), server.get_directory(server.log_dir)
     is_stopped = server.started and server.mode == "silent"  # mesosctl has started it before, and it does not answer
-    # `commits` means that the directory has data written by clients, and `logs` that it has transaction logs.
     has_lost_log = server.log_dir != server.data_dir and data.commits and not log.logs
     if is_stopped and has_lost_log:
         yield Problem(

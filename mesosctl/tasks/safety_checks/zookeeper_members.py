@@ -3,9 +3,7 @@
 The main danger is that servers without the latest data form a majority and elect a leader. That leader then erases the
 latest data on the other servers.
 
-The checks run before any host is changed, and yield *refusals*, problems that stop the command. `facts` is what each
-reachable host has reported, by host name. Where information is missing, the checks assume the worst: a server that does
-not answer counts as not serving.
+Where information is missing, the checks assume the worst: a server that does not answer counts as not serving.
 
 A *configured* ensemble is the list of servers in a zoo.cfg. A run may have been interrupted after it rewrote that file.
 The server's restart is then `pending`, and the server still runs with its *previous* ensemble. A server has `commits`

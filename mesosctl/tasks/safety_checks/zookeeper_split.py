@@ -27,8 +27,6 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     The *main* ensemble is the most common set of server ids in the zoo.cfg files of the servers that have data. A
     member of the main ensemble may list other ids in its own zoo.cfg. Such a member is safe only if every majority of
     those ids overlaps every majority of the main ensemble (`majorities_meet`).
-
-    A refusal is a problem that stops the command. `facts` is what each reachable host has reported, by host name.
     """
     # The id and the facts of each server that has a readable zoo.cfg.
     servers = {

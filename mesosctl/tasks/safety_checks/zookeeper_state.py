@@ -2,9 +2,6 @@
 
 Access is lost if the inventory replaces all ZooKeeper servers at once. It is also lost if the masters and Marathon get
 a new login (`user:password`) that the ACLs on their data do not allow.
-
-The checks run before any host is changed, and yield *refusals*, problems that stop the command. `facts` is what each
-reachable host has reported, by host name.
 """
 
 from __future__ import annotations
@@ -84,7 +81,6 @@ def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     }
 
     login_hashes = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
-    # `owner.login` is the hash of the login that a program uses now, or "" if it uses none.
     if all(owner.login in ("", *login_hashes) for owner in _list_state_owners(relevant_facts)):
         return
 

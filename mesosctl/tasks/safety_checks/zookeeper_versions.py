@@ -1,8 +1,4 @@
-"""Safety checks for known defects and incompatibilities of particular ZooKeeper releases.
-
-They run before any host is changed, and yield *refusals*: problems that stop the command unless the operator overrides
-them with `--accept`. `facts` is what each reachable host has reported, by host name.
-"""
+"""Safety checks for known defects and incompatibilities of particular ZooKeeper releases."""
 
 from __future__ import annotations
 

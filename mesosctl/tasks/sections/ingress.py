@@ -1,10 +1,4 @@
-"""Declares the keys of the inventory's section `ingress`.
-
-The ingress is the HAProxy that routes outside requests to Marathon's apps, by host name or by service port.
-
-Each field is one key, declared as `setting(default, type, description)`. The descriptions appear in the reference
-manual for operators. A required key has no default, and is declared with `inventory_key` instead.
-"""
+"""Declares the keys of the inventory's section `ingress`."""
 
 from __future__ import annotations
 

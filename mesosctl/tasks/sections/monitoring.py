@@ -1,9 +1,4 @@
-"""Declares the keys of the inventory's section `monitoring`: Prometheus, the node exporter and Alertmanager.
-
-Each field is one key, declared as `setting(default, type, description)`. The descriptions appear in the reference
-manual for operators. A required key has no default, and is declared with `inventory_key` instead. A parse function
-raises `Wrong(message, suggestion)` for an invalid value.
-"""
+"""Declares the keys of the inventory's section `monitoring`: Prometheus, the node exporter and Alertmanager."""
 
 from __future__ import annotations
 

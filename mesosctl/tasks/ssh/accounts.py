@@ -4,10 +4,9 @@ Each operator may log in to a personal account. In that account's authorized_key
 between two marker lines. A revoked key must be removed from all these blocks. This module never adds a key to a block,
 and never changes lines outside the blocks.
 
-The functions here return `Command` resources. A host runs a resource's `apply` script if its `check` script fails. The
-scripts call shell functions from `accounts.sh`. `each_file FUNCTION` calls a function for each authorized_keys file.
-`name_file` prints `still in FILE` if that file's block has one of the keys, and `delete_keys` deletes the keys. The
-functions with `local` in their names skip files on network file systems.
+The commands call shell functions from `accounts.sh`. `each_file FUNCTION` calls a function for each authorized_keys
+file. `name_file` prints `still in FILE` if that file's block has one of the keys, and `delete_keys` deletes the keys.
+The functions with `local` in their names skip files on network file systems.
 """
 
 from __future__ import annotations

@@ -7,9 +7,6 @@ For a plain `ssh NODE`, mesosctl adds a marked block of lines to the system-wide
 block sets the node's port. It also sets the nodes' key, unless that key is restricted to the start scripts. The
 system-wide file has two advantages: root's own settings take precedence over it, and OpenSSH does not warn if a key
 file listed there is missing.
-
-The functions return *resources*, which describe the desired files. `FileReverted` undoes a file that mesosctl has
-written.
 """
 
 from __future__ import annotations

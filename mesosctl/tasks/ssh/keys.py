@@ -6,9 +6,7 @@ host keys from the inventory are written to the system's known hosts, so that no
 
 A cluster may do without operator keys (see `policy.py`), and may leave all authorized_keys files to another tool.
 
-The functions return *resources*, which describe the desired files, and marked blocks of lines within files.
-`cluster.keys.replaced` lists the keys that were revoked or rotated out. `client.py` configures the SSH client on the
-masters. sshd(8) describes the formats of authorized_keys and known_hosts.
+`client.py` configures the SSH client on the masters. sshd(8) describes the formats of authorized_keys and known_hosts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Configures a ZooKeeper server: its user, folders, zoo.cfg, myid, log rotation and service files.
 
-The functions return *resources*, which describe the desired files and directories. `notify` lists the services to
-restart when a file changes, and `FileReverted` undoes a file that mesosctl has written.
-
 A server's *place* is its data directories, client port and client address. If the inventory changes the place or the
 user, the server must *move*. The move happens later, while the server is stopped during a rolling restart (see
 `place.py`).

@@ -6,9 +6,6 @@ longer in use is *retired*.
 
 An inventory may declare each `zookeeper_id` itself. An inventory that only lists hosts by role (`has_role_lists`) has
 no ids, so they are worked out here from what the hosts report (`facts`).
-
-`cluster.origins.learned` holds the values that mesosctl has learned from the hosts, including these ids.
-`learned.apply_learned` returns a cluster whose hosts have those values, and gives an unused id to each new server.
 """
 
 from __future__ import annotations

@@ -4,9 +4,7 @@ A change is safe if every majority of the old ensemble shares a member with ever
 leader has then seen the last commit (see Paxos, and "Ensemble sizing" in ZooKeeper's Administrator's Guide). Adding or
 removing a single server is always safe.
 
-The module also has helpers for the safety checks, which examine the servers' members and data. `facts` is what each
-reachable host has reported, by host name. In those facts, `peers` are the `server.N` lines of zoo.cfg. A directory has
-`commits` if clients have written data to it, and is `read_error` if it could not be examined.
+The module also has helpers for the safety checks, which examine the servers' members and data.
 """
 
 from __future__ import annotations

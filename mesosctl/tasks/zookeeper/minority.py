@@ -69,7 +69,7 @@ def find_minority(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | No
     """Return a `Minority` if the survivors need empty servers for a quorum, and otherwise None.
 
     The result is None as well if any server is serving, if no server has data, or if even the empty servers would not
-    complete a quorum. `facts` is what each reachable host has reported, by host name.
+    complete a quorum.
     """
     servers = cluster.with_role(Role.ZOOKEEPER)
     reached = [host for host in servers if host.name in facts]

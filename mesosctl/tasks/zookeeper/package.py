@@ -4,8 +4,6 @@ If the inventory sets a tarball, that tarball is used. Otherwise, hosts with apt
 only the server's jars. The fuller package `zookeeper` is avoided, because it adds its own scripts, users and
 alternatives, and installs a desktop Java. The RHEL family has no package, and gets the Apache release that is pinned
 here.
-
-The functions return *resources*, which describe the desired state of a host.
 """
 
 from __future__ import annotations

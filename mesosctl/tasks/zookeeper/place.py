@@ -42,7 +42,6 @@ def find_place_before_move(cluster: Cluster, facts: Facts) -> dict[str, str] | N
     A change of the user also counts as a move. A server without data never has to move.
     """
     server = facts.zookeeper
-    # `config` is "read" if the host has a readable zoo.cfg.
     if server.config != "read" or not has_data(server):
         return None
 
@@ -84,7 +83,6 @@ def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | 
     """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
     current = find_place_before_move(cluster, facts)
-    # `moved` lists the moves that have begun on the host, but have not finished.
     was_interrupted = bool(server.moved)
     if current is None and not was_interrupted:
         return None

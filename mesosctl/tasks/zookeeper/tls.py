@@ -198,7 +198,6 @@ def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
 
 def read_configured_phase(server: ZooKeeperFacts) -> TlsPhase:
     """Return the phase in a server's zoo.cfg. TLS that mesosctl did not set up counts as OFF."""
-    # `records` has the paths of the files that mesosctl has installed on the server.
     if server.settings.get("ssl.quorum.keyStore.location") != KEYSTORE or KEYSTORE not in server.records:
         return TlsPhase.OFF
 
