@@ -63,7 +63,7 @@ class Mount:
 
 @frozen(kw_only=True)
 class Facts:
-    """The facts of one host.
+    """The facts of one host: what it reports about itself before anything is planned.
 
     Some fields are costly, and are gathered only on demand. `extras.py` lists them. Using such a field when it has not
     been gathered raises an error.

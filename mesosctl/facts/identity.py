@@ -19,7 +19,7 @@ class ClusterRecord:
     """A summary of the host's cluster, which mesosctl stores on every host.
 
     Despite the class's name, this is only an excerpt of the full cluster record. The full record is a file that lists
-    all hosts. Only the hosts that run ZooKeeper, a master or Marathon keep that file.
+    all hosts. Only the hosts that run ZooKeeper or a master keep that file.
     """
 
     id: str = ""

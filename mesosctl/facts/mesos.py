@@ -5,9 +5,6 @@ Safety checks compare these facts with the inventory, to refuse changes that wou
 
 The script locates each service's configuration by reading the service's start script. The installation prefix in the
 inventory would not be reliable, because the operator may have changed the prefix since the installation.
-
-A "runtime" is an implementation of Mesos. It is either `apache`, or `bundled` for mesosctl's own implementation.
-"Declared" means set in the inventory.
 """
 
 from __future__ import annotations

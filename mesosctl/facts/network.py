@@ -2,9 +2,6 @@
 
 mesosctl uses these facts to find the addresses at which the hosts reach each other, and a free network for Docker's
 bridge. `facts/network.sh` collects the facts. `variables` supplies that script's input, and `read` parses its output.
-
-A host's "entry" is the name or address by which the inventory lists the host, and which mesosctl uses for SSH. A
-"server" is a host that runs ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
@@ -146,7 +143,6 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     other_names = _list_names_of_all_hosts(cluster) if host.is_server else _list_names_of_servers(cluster)
     proxy_names = [name for name in cluster.proxy.servers if not is_address(name)] if has_docker_bridge else []
     return {
-        # `host.place` is set if the other hosts reach this host at an address that differs from its entry.
         "own_address": "" if host.place or is_loopback(host.entry) else host.entry,
         "own_name": "1" if own_name else "",
         "lookups": " ".join(dict.fromkeys((*own_name, *other_names))),

@@ -1,8 +1,6 @@
 """Facts about the cluster's files that a host stores: the cluster record, passwords and certificates.
 
-The cluster record lists the cluster's hosts and their addresses. The servers (the hosts with ZooKeeper, a master or
-Marathon) keep copies of the record, so that mesosctl can fetch it from any operator's machine. `facts/record.sh` prints
-these files, `read` parses its output, and `mesosctl.tasks.record` evaluates the result.
+`facts/record.sh` prints these files, `read` parses its output, and `mesosctl.tasks.record` evaluates the result.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Facts about the SSH server of a host, and the keys that the server accepts.
 
-A "control machine" is a machine that runs mesosctl. Each control machine logs in to the hosts with its own "operator
-key". The Mesos masters share another key, the "nodes' key", for logging in to the other hosts.
-
 `facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read` parses the script's output.
 """
 
