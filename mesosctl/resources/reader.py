@@ -1,8 +1,8 @@
 """Reads the lines that a host's sh program prints, and turns them into a `Result` for each resource.
 
-A resource is a desired state, such as a file or a service. `program.py` generates the program that checks and changes
-a list of resources. Every line of its output begins with the program's NONCE, a random word. Other lines are ignored,
-because a login shell may print anything. INDEX is the position of a resource in the list, counted from 0.
+`program.py` generates the program that checks and changes a list of resources. Every line of its output begins with the
+program's NONCE, a random word. Other lines are ignored, because a login shell may print anything. INDEX is the position
+of a resource in the list, counted from 0.
 
 Each resource ends with one line that has its status:
 

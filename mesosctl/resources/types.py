@@ -1,4 +1,4 @@
-"""The types of resources. A resource is one desired state on a host, such as a file, a package or a service.
+"""The types of resources.
 
 The components in `tasks/` (ZooKeeper, Mesos, the proxy …) describe each host as a list of resources. A resource is only
 data, and `mesosctl.resources.program` compiles a list of them into a POSIX sh program. A resource can be applied and
@@ -24,7 +24,7 @@ It is meant for files such as /etc/hosts, which the C library rereads in every p
 
 @frozen(kw_only=True)
 class Resource:
-    """Base of all resources."""
+    """One desired state on a host, such as a file, a package or a service."""
 
     notify: tuple[str, ...] = ()
     """The names of the services to restart when this resource changes. These services read it only when they start.
@@ -76,7 +76,7 @@ class Directory(Resource):
     service: str = ""
     """The service that writes into the directory."""
     key: str = ""
-    """The key that sets the path in the inventory, which is the YAML file that declares the cluster."""
+    """The key that sets the path in the inventory."""
     entries: tuple[str, ...] = ()
     """Shell patterns for the files and subdirectories that the service writes.
 
