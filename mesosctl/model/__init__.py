@@ -1,7 +1,6 @@
 """What a cluster is, as immutable values: its hosts, its settings, and what mesosctl stores about it.
 
-The inventory is the YAML file that declares a cluster. Three packages deal with the inventory, and each builds on the
-package before it:
+Three packages deal with the inventory, and each builds on the package before it:
 
 - `mesosctl.settings` is the language in which keys are declared. It has the kinds of values, such as a port or a list,
   and reports a wrong value with its line. It does not know which keys exist.

@@ -2,11 +2,6 @@
 
 Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` completes that object with what the hosts report,
 and returns a `Cluster`.
-
-Each field that is declared with `setting(default, kind, description)` or `inventory_key(kind, description)` is a
-top-level key of the inventory. The kind parses the key's value, and the description is shown to users. `common=True`
-makes `mesosctl init` show the key in a new inventory. In the descriptions, "bundled" means mesosctl's own
-implementations of Mesos and Marathon, as opposed to Apache's.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""The inventory's `disks`: additional disks on which an agent can keep persistent volumes.
-
-Each field of `Disk` is a key of the inventory. `setting(...)` and `inventory_key(...)` declare such a key, with a
-parser for its value and a description for users.
-"""
+"""The inventory's `disks`: additional disks on which an agent can keep persistent volumes."""
 
 from __future__ import annotations
 

@@ -3,9 +3,6 @@
 There are three kinds. The "bundled" runtime is mesosctl's own implementation of Mesos and Marathon. The others are
 Apache Mesos and its fork Clusterd, which come from OS packages or a tarball, or are already installed. To find out
 whether a cluster's Mesos has a feature, call `cluster.can(...)` with a `Capability`.
-
-A field that is declared with `setting(default, parser, description)` or `inventory_key(parser, description)` is a key
-of the inventory.
 """
 
 from __future__ import annotations

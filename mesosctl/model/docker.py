@@ -1,9 +1,4 @@
-"""The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from.
-
-Each field is a key of that section. `setting(...)` gives the key's default, the kind of its value, and its description.
-`common=True` makes `mesosctl init` show the key in a new inventory. The "bundled runtime" is mesosctl's own
-implementation of Mesos.
-"""
+"""The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from."""
 
 from __future__ import annotations
 

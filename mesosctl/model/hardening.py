@@ -1,7 +1,4 @@
-"""The inventory's section `hardening`: optional restrictions that make a cluster safer.
-
-Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
-"""
+"""The inventory's section `hardening`: optional restrictions that make a cluster safer."""
 
 from __future__ import annotations
 

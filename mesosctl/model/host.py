@@ -1,9 +1,4 @@
-"""A host of the cluster, and the roles that it can have, such as master or agent.
-
-The fields of `Host` that are declared with `setting(default, kind, description)` or `inventory_key(kind, description)`
-are the keys of a host in the inventory's `hosts`. The other fields are filled in later. Some come from the "survey", in
-which mesosctl asks each host about itself at the start of a command.
-"""
+"""A host of the cluster, and the roles that it can have, such as master or agent."""
 
 from __future__ import annotations
 

@@ -4,10 +4,6 @@ These values are addresses, SSH ports, ZooKeeper ids, and the roles that a host 
 hosts collects the values in a `Learned`, and stores a copy in this machine's state folder for the cluster. That copy is
 applied whenever the inventory is loaded. So commands that do not examine the hosts, such as `status` and `render`, have
 the values too.
-
-A host's *entry* is the address or alias by which the inventory lists the host. A *place* pairs an entry with the IP
-address at which the other hosts reach that host. `cluster.origins` records the values that do not come from the
-inventory.
 """
 
 from __future__ import annotations
@@ -36,7 +32,6 @@ def apply_learned(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     # An inventory that lists its hosts by role cannot state ZooKeeper ids, so the learned ids are used. Any other
     # inventory states the ids itself.
     ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_role_lists else {}
-    # `item.address` is the entry of the host that cannot run the role.
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     ssh_ports = dict(learned.ssh_ports)
 
@@ -91,7 +86,7 @@ def list_optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
     A host never loses its only role.
     """
     # The role for DNS names is optional only if a default has turned the feature on. If the operator has turned it on
-    # in the inventory, the role is required. `origins.edition` has the keys that were set by a default.
+    # in the inventory, the role is required.
     if host.with_names and host.has(Role.AGENT) and describe_role_setting(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)

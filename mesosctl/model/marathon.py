@@ -1,8 +1,4 @@
-"""The inventory's section `marathon`, which configures Marathon on the hosts with that role.
-
-Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description. The
-default `EMPTY_MAPPING` is an empty mapping. The "bundled" Marathon is mesosctl's own implementation.
-"""
+"""The inventory's section `marathon`, which configures Marathon on the hosts with that role."""
 
 from __future__ import annotations
 

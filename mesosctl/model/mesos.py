@@ -1,9 +1,4 @@
-"""The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents.
-
-Each field that is declared with `setting(...)` or `inventory_key(...)` is a key of the inventory. The declaration gives
-the key's default, the kind of its value, and its description. `common=True` makes `mesosctl init` show the key in a new
-inventory. The "bundled" runtime is mesosctl's own implementation of Mesos.
-"""
+"""The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The inventory's section `names`: DNS names and virtual IP addresses (VIPs) with which tasks find each other.
-
-Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
-"""
+"""The inventory's section `names`: DNS names and virtual IP addresses (VIPs) with which tasks find each other."""
 
 from __future__ import annotations
 

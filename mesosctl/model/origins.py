@@ -1,8 +1,7 @@
 """Records where a cluster's values come from, if its inventory does not state them.
 
-Some values come from an *edition*. An edition is a numbered set of defaults, which the inventory selects with a line
-such as `defaults: 2`. Other values, such as addresses and ZooKeeper ids, are learned from the hosts. The class
-`Origins` describes both, and is stored in `Cluster.origins`.
+Some values come from an *edition*. Other values, such as addresses and ZooKeeper ids, are learned from the hosts. The
+class `Origins` describes both, and is stored in `Cluster.origins`.
 """
 
 from __future__ import annotations

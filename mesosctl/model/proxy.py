@@ -1,8 +1,6 @@
 """The inventory's section `proxy`: the HTTP proxy through which the hosts reach the internet.
 
-Each field made with `setting(default, kind, description)` is a key of the inventory. `common=True` makes `mesosctl
-init` show the key in a new inventory. This module only declares the keys. The package `tasks/proxy/` uses their values
-to configure each tool on the hosts.
+This module only declares the keys. The package `tasks/proxy/` uses their values to configure each tool on the hosts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Defines `Purpose`, which says in the user's words what a resource does to a host.
 
-A resource is a desired state such as a file or a command. Its id names the mechanism, as in `block nodes in
-/root/.ssh/authorized_keys`. Before the user approves a plan, they need the effect instead: "let the masters log in as
-root". A plan prints one line for each purpose, however many resources share it.
+A resource's id names the mechanism, as in `block nodes in /root/.ssh/authorized_keys`. Before the user approves a plan,
+they need the effect instead: "let the masters log in as root". A plan prints one line for each purpose, however many
+resources share it.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The cluster record: what the servers remember about their cluster, and how the record's copies are merged.
 
-The record lists the cluster's hosts (its *members*), their roles, and which certificates and SSH keys are revoked. A
-*server* is a member that runs ZooKeeper, a master or Marathon, and the servers keep copies of the record. Each machine
-on which an operator runs mesosctl also caches a copy, in its state folder for the cluster. Copies can differ, because a
-cache gets old, and a server may miss an update.
+The record lists the cluster's hosts (its *members*), their roles, and which certificates and SSH keys are revoked. The
+hosts with ZooKeeper or a master keep copies of the record. Each machine on which an operator runs mesosctl also caches
+a copy, in its state folder for the cluster. Copies can differ, because a cache gets old, and a server may miss an
+update.
 
 Most parts of the record, such as the revocations, only ever grow. These parts are merged by taking the union of all
 copies.
@@ -119,7 +119,7 @@ class RecordedChange:
 
 @frozen(kw_only=True)
 class Record:
-    """One copy of the cluster record."""
+    """One copy of the cluster record, which is what a cluster remembers about itself, such as its members."""
 
     id: str
     name: str

@@ -1,8 +1,7 @@
 """The results of a run, as plain data. The screen output, the JSON output and the audit log are made from this data.
 
-A run brings hosts to their desired state, one stage after another. A resource is one piece of that state, such as a
-file, a package or a service. The classes nest accordingly. A `Report` has a `HostReport` for each host. A `HostReport`
-has a `StageResult` for each stage, and a `StageResult` has a `Result` for each resource.
+A `Report` has a `HostReport` for each host. A `HostReport` has a `StageResult` for each stage, and a `StageResult` has
+a `Result` for each resource.
 
 A `ReportListener` receives the same results while the run is in progress.
 """

@@ -1,8 +1,5 @@
 """How mesosctl logs in to the hosts: the inventory's section `ssh`, and the cluster's own SSH keys.
 
-Each field made with `setting(default, kind, description)` is a key of the inventory. `common=True` makes `mesosctl
-init` show the key in a new inventory. The "control machine" is the machine that runs mesosctl.
-
 A cluster has two kinds of SSH keys of its own. The control machine logs in to the hosts with an *operator key*. The
 masters have the *node key*, so that scripts such as mesos-start-cluster.sh can log in from a master to all hosts.
 """

@@ -1,12 +1,9 @@
-"""The paths of the files that mesosctl keeps about a cluster on the control machine, where mesosctl runs.
+"""The paths of the files that mesosctl keeps about a cluster on the control machine.
 
 Each cluster has one *state folder* in the user's state directory. The folder has the cluster's keys, secrets, caches
 and audit log, and is named after the cluster. If several clusters have the same name, the later clusters get the
 folders NAME+2, NAME+3 and so on. `mesosctl state export` and `state import` copy a folder's files to another control
 machine.
-
-An *inventory* is the YAML file in which the operator describes a cluster. The *servers* are the hosts that run
-ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The inventory's settings for the hosts' operating system: the firewall, SELinux, Java, resource limits and clocks.
-
-Each field made with `setting(default, kind, description)` is a key of the inventory.
-"""
+"""The inventory's settings for the hosts' operating system: the firewall, SELinux, Java, resource limits and clocks."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The inventory's section `tasks`, whose limits keep Mesos tasks from exhausting a host.
 
-Only the agents of mesosctl's own implementation of Mesos enforce these limits. Each field made with `setting(default,
-kind, description)` is a key of the inventory.
+Only the agents of mesosctl's own implementation of Mesos enforce these limits.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 The package `security/` creates, stores and rotates these secrets. This module holds the data, and answers questions
 about it. Every machine on which an operator runs mesosctl has its own copy of the vault.
 
-A *generation* is one certificate authority (CA) together with one set of passwords. A *rotation* replaces the
-generation. While a rotation is in progress, the vault holds both the old and the new generation.
+A *rotation* replaces the vault's `Generation`. While a rotation is in progress, the vault holds both the old and the
+new generation.
 
 A *server* is a host that runs ZooKeeper, a master or Marathon. Servers get secrets that are valid in the whole cluster.
 A host with only an agent gets only secrets of its own.
@@ -222,7 +222,7 @@ class InstalledCertificates:
 
 @frozen()
 class Vault:
-    """All secrets of a secured cluster.
+    """The certificates and passwords of a secured cluster.
 
     The first generation is the one in use: its CA signs certificates, and clients use its passwords. Servers accept the
     certificates and passwords of all generations. Likewise, the ZooKeeper password of every generation gives access to

@@ -1,9 +1,6 @@
 """The inventory's section `zookeeper`, which configures the ZooKeeper ensemble.
 
-The inventory is the YAML file in which the operator describes a cluster. Each field that is made with `setting(default,
-kind, description)` or `inventory_key` is a key of that file. `kind` says which values are valid. `common=True` marks a
-key that most operators need. This module only declares the keys. The package `tasks/zookeeper/` installs and configures
-the servers.
+This module only declares the keys. The package `tasks/zookeeper/` installs and configures the servers.
 """
 
 from __future__ import annotations
