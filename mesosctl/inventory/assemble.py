@@ -85,8 +85,7 @@ def assemble_cluster(
     if "no_proxy" in values:
         values["proxy"] = _apply_top_level_no_proxy(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
 
-    # The key `defaults` has the number of an "edition": a set of default values for the inventory's keys. An inventory
-    # with role lists may omit that key, because the cluster's hosts remember the number.
+    # An inventory with role lists may omit `defaults`, because the cluster's hosts remember the edition.
     takes_edition_from_hosts = has_role_lists and "defaults" not in values
     if takes_edition_from_hosts:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
@@ -289,7 +288,6 @@ def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host
     """Return the hosts with the SSH host keys from this machine's known_hosts, unless they already have keys."""
 
     def with_keys(host: Host) -> Host:
-        # `host.entry` is the name or address by which the inventory lists the host.
         keys = () if host.host_keys else stored.lookup((host.entry, host.name), host.ssh.port)
         return replace(host, host_keys=keys) if keys else host
 

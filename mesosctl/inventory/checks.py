@@ -5,10 +5,6 @@ fault, such as `("mesos", "quorum")`, so that the message can show the key's lin
 other keys that the problem depends on. If one of those keys is already invalid, the reader drops the new report, so
 that one mistake causes one message.
 
-The "bundled runtime" is mesosctl's own implementation of Mesos and Marathon. Other distributions, such as Apache Mesos
-and its fork Clusterd, lack some of the bundled runtime's features. `cluster.can(...)` tells whether the cluster's
-distribution has a feature.
-
 A host has up to three addresses:
 
     host.entry         the name or address by which the inventory lists the host

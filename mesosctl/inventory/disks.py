@@ -34,7 +34,6 @@ def check_disks(
         purpose_by_path |= dict.fromkeys(volatile_dirs, "a directory that a reboot empties")
         for index, disk in enumerate(agent.disks):
             for message, expected in _find_disk_problems(disk, purpose_by_path, system_dirs):
-                # `origin` is the path of the inventory key from which this host gets its disks.
                 reader.report_at_path((*host.origin("disks"), str(index)), message, expected=expected)
             purpose_by_path[disk.path] = "another disk"
 

@@ -4,9 +4,8 @@ An edit consists of *splices*. Each splice replaces a range of the text. The edi
 must have afterwards. The new text is then parsed and compared with those values. So if a YAML anchor or an unforeseen
 layout would change other values, the edit fails with `UnsafeEdit`.
 
-In the parsed tree, a node's `mark` is the line and column where the node starts, both counted from 1. An "entry" is a
-key together with its value. "Flow" is YAML's style with brackets and braces, and `format_flow` writes any value in that
-style.
+An "entry" is a key together with its value. "Flow" is YAML's style with brackets and braces, and `format_flow` writes
+any value in that style.
 """
 
 from __future__ import annotations
@@ -151,7 +150,7 @@ class Document:
         is_only_key = len(self.value(path[:-1])) == 1
         changes = {path[:-1]: {}} if is_only_key else {path: _REMOVED}
         # An entry in braces is removed like an item of a list, together with its comma.
-        return self._apply_splices([self._splice_item(start, end, [], is_text=False)], changes)
+        return self._apply_splices([self._splice_item(start, end, [], is_string_list=False)], changes)
 
     def with_sibling(
         self, path: KeyPath, key: str, value: Any, rewrite: Callable[[str], str] = str, *, keep: bool
@@ -229,14 +228,13 @@ class Document:
                 continue
             as_yaml = str if is_string_list else format_flow
             new_texts = [self._text[start:end] if new == item else as_yaml(new) for new in replacement]
-            splices.append(self._splice_item(start, end, new_texts, is_text=is_string_list))
+            splices.append(self._splice_item(start, end, new_texts, is_string_list=is_string_list))
         return splices
 
-    def _splice_item(self, start: int, end: int, new_texts: Sequence[str], *, is_text: bool) -> _Splice:
+    def _splice_item(self, start: int, end: int, new_texts: Sequence[str], *, is_string_list: bool) -> _Splice:
         """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `new_texts`.
 
         If `new_texts` is empty, the item is removed. A comment after the item stays with the first replacement.
-        `is_text` is true if the whole list is written as one string, such as `a, b, c`.
         """
         line_start = self._text.rfind("\n", 0, start) + 1
         line_end = self._text.find("\n", end) + 1 or len(self._text)
@@ -248,7 +246,9 @@ class Document:
             return _Splice(line_start, line_end, "")
 
         # If the list has one item on each line and no commas, give each further item a line of its own.
-        has_item_per_line = is_alone_in_line and (is_text or "-" in before) and not after.lstrip().startswith(",")
+        has_item_per_line = (
+            is_alone_in_line and (is_string_list or "-" in before) and not after.lstrip().startswith(",")
+        )
         if has_item_per_line:
             first_item, *further_items = new_texts
             further_lines = "".join(f"{before}{item}{self._newline}" for item in further_items)

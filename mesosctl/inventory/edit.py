@@ -9,7 +9,7 @@ An inventory gives its hosts in one of two forms, and the edits keep that form:
   An entry of such a list has the host's address, and may have a name, an SSH user and an SSH port.
 - The mapping `hosts`, with the settings of each host under its name.
 
-Lists may also stand beside `hosts`. `host.entry` is the bare address by which the inventory lists the host.
+Lists may also stand beside `hosts`.
 
 The optional mapping `host_settings` has further settings. Each of its sections is either named after one host, or is
 for a "set" of hosts. A set's section lists its members under the key `hosts`.
@@ -72,7 +72,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
             document = document.without_key(section_path)
         if is_mapped:
             document = document.without_key(("hosts", name))
-        document = _preserve_host_names(document, cluster, leaving=name)
+        document = _preserve_host_names(document, cluster, removed_name=name)
     return _validate_edit(cluster, document.data)
 
 
@@ -130,7 +130,7 @@ def with_successor(
             document = _with_copy_of_settings(document, section_path, make_set_member(section_path[-1]), keep=keep)
         if is_mapped:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
-        document = _preserve_host_names(document, cluster, leaving="" if keep else old)
+        document = _preserve_host_names(document, cluster, removed_name="" if keep else old)
     return _validate_edit(cluster, document.data)
 
 
@@ -378,19 +378,17 @@ def _refers_to(item: str, host: Host) -> bool:
     return entry.address.lower() in (host.entry.lower(), host.name.lower()) or entry.destination == host.ssh.address
 
 
-def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving: str) -> Document:
+def _preserve_host_names(document: Document, before: DeclaredCluster, *, removed_name: str) -> Document:
     """Write explicit names into the lists for the hosts that the edit would otherwise rename.
 
     A host without an explicit name is named after its address. If several hosts share an address and differ in their
     SSH ports, the name includes the port. So adding or removing one host can change the name of another host.
-
-    `before` is the cluster before the edit. `leaving` is the name of the host that the edit removes, or "".
     """
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
     if not after:
         return document
 
-    renamed = (host for host in before.hosts if host.name != leaving and not after.has_host(host.name))
+    renamed = (host for host in before.hosts if host.name != removed_name and not after.has_host(host.name))
     names: dict[str, str] = {}
     for host in renamed:
         destination = host.ssh.address or HostEntry(host.entry, port=host.ssh.port).destination  # ADDRESS[:PORT]

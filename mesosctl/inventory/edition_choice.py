@@ -1,15 +1,9 @@
 """Chooses the edition of the defaults for a cluster whose inventory does not name an edition.
 
-An edition is a numbered set of default settings. The inventory's key `defaults` selects the edition, so
-`cluster.defaults` is the edition's number. `cluster.origins.takes_edition_from_hosts` is true if the inventory leaves
-the choice to this module.
-
 A new cluster gets the latest edition, and the number is then written into the inventory. An existing cluster must keep
 its edition, even with a newer mesosctl, or with an older checkout of the inventory that lacks the number. So the number
 is also stored in the cluster's *record*, a file on the ZooKeeper and master hosts. This machine caches a copy of the
 record.
-
-`facts` has what each host has reported about itself, by host name.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Lists every setting of a cluster with its value and its origin, for `mesosctl validate --effective`.
 
-A value may be set in the inventory, come from the *edition*, follow from other settings, or be the built-in default. An
-edition is a numbered set of defaults, which the inventory selects with its key `defaults`. An edition's default is
-"left out" if the cluster cannot support it. Secrets are never shown.
+A value may be set in the inventory, come from the *edition*, follow from other settings, or be the built-in default.
+Secrets are never shown.
 """
 
 from __future__ import annotations

@@ -227,7 +227,6 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
     """Report the settings for agents on a host that is not an agent."""
     if host.has(Role.AGENT) or not host.roles:
         return
-    # `origins` maps each of the host's settings to the path of the inventory key that sets it.
     for setting, key_path in host.origins.items():
         name, top_level_key = setting[0], key_path[0]
         # Earlier releases of mesosctl accepted these two keys in `hosts` even for a host that is not an agent. Existing

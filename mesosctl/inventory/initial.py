@@ -3,8 +3,6 @@
 Each host is given as `[NAME=][USER@]ADDRESS[:PORT]`, which is parsed into a `HostEntry`. The hosts then get names and
 roles. The generated inventory lists the hosts, and selects the latest set of default settings with its key `defaults`.
 It also shows, as comments, the other keys that most operators need. Those keys have the attribute `common`.
-
-The parsers raise the exception `Wrong` for an invalid value, and this module converts that exception to a UsageError.
 """
 
 from __future__ import annotations
@@ -35,7 +33,7 @@ from mesosctl.shared.durable_folders import sync_folder
 _DEFAULT_MASTER_COUNT = 3
 """How many hosts run ZooKeeper, a master and Marathon by default, if there are at least that many."""
 _DEFAULT_INGRESS_COUNT = 2
-"""How many hosts get the role ingress (the load balancer) by default. With two hosts, clients have a fallback.
+"""How many hosts get the role ingress by default. With two hosts, clients have a fallback.
 
 The role goes to masters, for three reasons. Their addresses do not change, so DNS records can point at them. They
 reboot one at a time. And in a larger cluster, they run no tasks that could occupy a port of the ingress.

@@ -1,8 +1,7 @@
 """Checks an operator's certificate file for the ingress, so that a mistake is reported before HAProxy fails to load it.
 
-The ingress is the cluster's load balancer, HAProxy. The file is PEM, with the certificate, its chain and its private
-key. The limits for key sizes and signatures follow OpenSSL's security level 2, which is the default on the supported
-systems.
+The file is PEM, with the certificate, its chain and its private key. The limits for key sizes and signatures follow
+OpenSSL's security level 2, which is the default on the supported systems.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Defines `INVENTORY`, the root of the tree that describes all keys of an inventory.
 
-The inventory is the YAML file that declares a cluster. mesosctl uses `INVENTORY` to read that file. It also generates
-the inventory's JSON Schema, its reference page and the file that `mesosctl init` writes from `INVENTORY`.
+mesosctl uses `INVENTORY` to read an inventory. It also generates the inventory's JSON Schema, its reference page and
+the file that `mesosctl init` writes from `INVENTORY`.
 
 Most keys correspond to a field of a class in `mesosctl.model`, and are declared on that field with `setting(...)`. Add
 a new key there. This module only declares the top-level keys that have no field in the class `DeclaredCluster`.

@@ -3,10 +3,6 @@
 Most keys are declared on the fields of the class `DeclaredCluster`. These keys have no fields, because the lists are
 converted to the cluster's hosts while the file is read. This module also finds the keys in a parsed YAML document,
 under any of their accepted spellings.
-
-A `HostEntry` is one host in such a list, for example `big=admin@10.0.0.22`. In the parsed YAML, a node's `mark` is its
-position in the file. A mapping node has the attribute `entries`, which maps each key to the pair (key node, value
-node).
 """
 
 from __future__ import annotations

@@ -7,8 +7,6 @@ inventory gets a different name.
 
 The first command that changes the cluster writes the name into the inventory. If the operator later deletes that line,
 the inventory's path and masters still lead to the same cluster.
-
-A "server" is a host that runs ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
