@@ -1,4 +1,4 @@
-"""Turns dataclass fields into keys of the inventory, the YAML file that describes a cluster.
+"""Turns dataclass fields into keys of the inventory.
 
     @frozen(kw_only=True)
     class Zookeeper:
@@ -41,7 +41,7 @@ class KeyOptions(TypedDict, total=False):
     synonyms: tuple[str, ...]
     """Other names under which the key is accepted."""
     common: bool
-    """Whether most operators need the key."""
+    """Whether most operators need the key. `mesosctl init` shows such keys in a new inventory."""
     name: str
     """The name of the key, if it differs from the field's name. This is needed if the key is a Python keyword."""
     key_default: Any

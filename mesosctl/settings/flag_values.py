@@ -1,7 +1,7 @@
 """Validates the values that an inventory gives to flags of mesos-master and mesos-agent.
 
 A master or agent does not start if a flag has an invalid value. All hosts get the same flags, so one typing error could
-stop them all. That is why the values are already checked when the inventory (the cluster's YAML file) is read.
+stop them all. That is why the values are already checked when the inventory is read.
 
 The *catalogues* are the files `*-flags.txt` next to this module. Each line has a flag's name and its type: `boolean`,
 `duration`, `integer`, `number`, `size`, `rate`, `percentage`, or the allowed words with `|` between them. A flag that

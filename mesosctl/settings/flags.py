@@ -1,9 +1,8 @@
 """Validates the names of the extra flags that an inventory passes to Mesos, Marathon and ZooKeeper.
 
-The inventory is the cluster's YAML file. It lists extra flags in mappings such as `mesos.master.flags`. Some flags must
-not appear there, because another key of the inventory sets ("owns") them. For example, the master's flag `port` is set
-by the key `mesos.master.port`. The tables `OWNED_…` map each owned flag to what the error message recommends instead. A
-parser refuses a name by raising `Wrong(message, suggestion, expected)`.
+The inventory lists extra flags in mappings such as `mesos.master.flags`. Some flags must not appear there, because
+another key of the inventory sets ("owns") them. For example, the master's flag `port` is set by the key
+`mesos.master.port`. The tables `OWNED_…` map each owned flag to what the error message recommends instead.
 
 Mesos gets its flags as `MESOS_*` environment variables, and silently ignores an unknown variable. So a misspelled name
 must be found here. `load_mesos_flags` returns the known names. They are all flags of Apache Mesos from 1.11 to its main

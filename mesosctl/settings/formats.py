@@ -1,15 +1,11 @@
 """Parsers for the formats of values in an inventory: names, addresses, paths, URLs, host keys and Mesos resources.
 
-The inventory is the YAML file that describes a cluster. Each `parse_…` function returns the value, normalised if there
-is more than one way to write it. For invalid text it raises `Wrong(message, suggestion, expected)`. All three arguments
-are optional. After a bare `raise Wrong`, the user is simply told what a valid value looks like.
+Each `parse_…` function returns the value, normalised if there is more than one way to write it. For invalid text it
+raises `Wrong(message, suggestion, expected)`. All three arguments are optional. After a bare `raise Wrong`, the user is
+simply told what a valid value looks like.
 
-A *kind* is an object that reads one type of value, and each key of the inventory is declared with a kind (see
-`kinds.py`). Most classes here are kinds, and so are the constants at the end of the module. The simplest is
+Most classes here are kinds, and so are the constants at the end of the module. The simplest is
 `Text(expected, pattern, parse)`, whose arguments are a description, a regular expression and a `parse_…` function.
-
-A kind's method `read` gets a YAML node, and returns the node's value. `node.mark` is the node's line and column. For an
-invalid value, `read` ends with `return reader.error(…)`, which records the error and returns the marker `INVALID`.
 """
 
 from __future__ import annotations

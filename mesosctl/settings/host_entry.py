@@ -1,11 +1,10 @@
 """Parses and formats host entries, which describe a host in one word: `[NAME=][USER@]ADDRESS[:PORT]`.
 
-The lists of hosts in the inventory (the cluster's YAML file) consist of such entries, and so do the arguments of
-`mesosctl init`. Two more forms are accepted for ZooKeeper hosts. One is `HOST:2888:3888`, as in zoo.cfg. The other is
-what results from splitting a zk:// URL at its commas: `zk://HOST:2181` or `HOST:2181/mesos`.
+The lists of hosts in the inventory consist of such entries, and so do the arguments of `mesosctl init`. Two more forms
+are accepted for ZooKeeper hosts. One is `HOST:2888:3888`, as in zoo.cfg. The other is what results from splitting a
+zk:// URL at its commas: `zk://HOST:2181` or `HOST:2181/mesos`.
 
-A range such as `10.0.0.21-40` stands for several hosts, and `host_range.py` expands it. Invalid text raises the
-exception `Wrong(message, suggestion, expected)`.
+A range such as `10.0.0.21-40` stands for several hosts, and `host_range.py` expands it.
 """
 
 from __future__ import annotations

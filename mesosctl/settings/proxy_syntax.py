@@ -1,10 +1,8 @@
-"""Expands the short forms of the section `proxy` in the inventory, the YAML file that describes a cluster.
+"""Expands the short forms of the section `proxy` in the inventory.
 
 People copy the values of http_proxy and no_proxy from their shell, so the inventory accepts both values unchanged. The
 value of http_proxy is a single URL, which may contain credentials. The value of no_proxy is one text that mixes hosts,
 domains and networks. This module converts both into the separate keys that `mesosctl.model.proxy` declares.
-
-The functions work on parsed YAML nodes. A node's `mark` is its position in the file, for error messages.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """The `SettingsReader`, which collects errors, warnings and the position of every key while an inventory is read.
 
-The inventory is the YAML file that describes a cluster. A "problem" is an error or a warning about that file.
-
 Some checks run only after the whole inventory has been read. They identify a wrong value by its *path*, such as
 `("zookeeper", "client_port")`, and the reader looks up where that key is written in the file.
 

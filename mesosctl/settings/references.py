@@ -1,12 +1,10 @@
 """Reads the secrets of an inventory, and resolves the paths of the files that the inventory refers to.
 
-The inventory is the YAML file that describes a cluster. It normally has only a *reference* to a secret: `env:NAME` or
-`file:PATH`. Only this module resolves references. Its error messages never contain a secret's value. But they quote the
-inventory's line, so `reader.hide_rest_of_line` is called wherever a line may have a secret.
+The inventory normally has only a *reference* to a secret: `env:NAME` or `file:PATH`. Only this module resolves
+references. Its error messages never contain a secret's value. But they quote the inventory's line, so
+`reader.hide_rest_of_line` is called wherever a line may have a secret.
 
-A *kind* is an object that reads one type of value from a YAML node. For an invalid value, a kind ends with `return
-reader.error(…)`, which records the error and returns a placeholder. Not every command needs every secret, so the
-subclasses of `SecretKind` differ in when a missing value is an error.
+Not every command needs every secret, so the subclasses of `SecretKind` differ in when a missing value is an error.
 """
 
 from __future__ import annotations

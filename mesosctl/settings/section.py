@@ -1,10 +1,5 @@
 """Reads a YAML mapping with known keys, such as the inventory's `zookeeper:` section, into a dataclass.
 
-The inventory is the YAML file that describes a cluster. The classes here are "kinds". A kind reads one type of value
-from a YAML node, and provides the JSON Schema for that value. If the value is wrong, the kind's `read` reports an error
-to the `SettingsReader` and returns `INVALID`. A node's `mark` is its position in the file, and `path` is the list of
-keys that lead to the node.
-
 The keys of a section are declared on the fields of its dataclass (see `mesosctl.settings.fields`).
 """
 
