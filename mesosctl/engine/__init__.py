@@ -1,8 +1,7 @@
 """Applies resources to many hosts in parallel, and reports the results.
 
-A "resource" is one piece of desired state, such as a file, a package or a service. A "stage" is a group of resources
-that must be in place on all hosts before the next stage begins. The engine does not know what they are for:
-`operations/workflow.py` passes it each host's resources for each stage. They then take this way:
+The engine does not know what the resources are for: `operations/workflow.py` passes it each host's resources for each
+stage. They then take this way:
 
 1. `drift_check` compares the resources of all stages with each host, using one program per host. A dry run ends here.
 2. If a stage differs, `stage` decides the order of the hosts: all together, in batches, or one at a time (`rolling`).

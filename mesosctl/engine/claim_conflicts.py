@@ -4,9 +4,8 @@ A `Claims` object lists the systemd units, files, directories and ports that mes
 claims need no check. The host keeps a record of the paths that already belong to mesosctl, and a free port cannot
 conflict. The remaining claims are inspected on the host, by the shell functions in `facts/claim_conflicts.sh`.
 
-An `Occupant` is another program's file, directory or listening process that is in the way. This module only adds the
-occupants to the host's `Facts`, the data that were gathered about the host. A later safety check refuses to change a
-host that has occupants.
+This module only adds the occupants to the host's `Facts`. A later safety check refuses to change a host that has
+occupants.
 """
 
 from __future__ import annotations
@@ -70,7 +69,6 @@ def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) ->
     # returns all paths at which a service's unit or init script could be.
     installed_services = {service for service in claims.units if own_paths.intersection(list_unit_paths(service))}
 
-    # `port.program` is the service for which mesosctl claims the port.
     holders = _parse_port_holders(answer)
     own_ports = {
         port.number
@@ -162,10 +160,8 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
         if directory.path not in status_by_path:
             continue
 
-        # `data` has the entries that look like the service's own data, and `others` has all other entries.
         data, others = list_entries("own_names", directory.path), list_entries("other_names", directory.path)
         if data or others:
-            # `key` is the inventory setting with which the operator can choose another directory.
             yield ForeignDirectory(
                 service=directory.service,
                 path=directory.path,

@@ -1,9 +1,5 @@
 """The drift check, which finds out where the hosts differ from their desired state.
 
-The desired state consists of *resources*, such as files, packages and services. A *run* of mesosctl applies them in
-*stages*, such as ZooKeeper and then the masters. A `Step` is a stage together with a function that computes the
-stage's resources. That function takes the description of the cluster, and the facts that were gathered about a host.
-
 One read-only shell program on each host checks the resources of all stages at once. The result for one stage on one
 host is a `StageFinding`. A dry run only reports the findings. A real run uses the findings to skip hosts: it applies
 each stage only to the hosts that differ in that stage.
@@ -101,7 +97,6 @@ class DriftCheck:
         """
         run, stage = self._run, self._steps[position].stage
 
-        # `run.alive` are the hosts that have not failed. `on_hosts` calls a function for each host in parallel.
         unchecked = [host for host in run.alive if not self._has_current_finding(host, position, cluster)]
         run.on_hosts(stage.name, unchecked, lambda host: self._check_host(host, position, cluster), shown=False)
 

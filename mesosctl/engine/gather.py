@@ -285,8 +285,6 @@ class FactsReader(PrintedValues):
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),
-            # `identity` says which cluster the host belongs to. `record` is what the host stores about that cluster:
-            # the list of hosts, and the cluster's secrets.
             identity=identity.read(self),
             record=record.read(self),
         )

@@ -1,8 +1,8 @@
 """Checks or applies a list of resources on one host.
 
-A resource is one piece of desired state, such as a file or a service. `HostProgram` compiles the resources into a sh
-program, runs the program on the host, and reads the results from its output. The caller provides the function that
-executes the program, so that either mesosctl's own SSH connection or Ansible's can be used.
+`HostProgram` compiles the resources into a sh program, runs the program on the host, and reads the results from its
+output. The caller provides the function that executes the program, so that either mesosctl's own SSH connection or
+Ansible's can be used.
 """
 
 from __future__ import annotations

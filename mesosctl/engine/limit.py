@@ -1,8 +1,8 @@
 """Parses the option `--limit`, which restricts a command to some hosts, roles or stages.
 
 The value is a comma-separated list of host names (`m1`, with `*` and `?` as in the shell), role names (`agent`) and
-stage names. A stage is one phase of an installation, such as `prepare`. A name that could be several of these is a
-host before it is a role, and a role before it is a stage. `stage:zookeeper` always means the stage.
+stage names. A name that could be several of these is a host before it is a role, and a role before it is a stage.
+`stage:zookeeper` always means the stage.
 
 Names of the same kind are alternatives: `m1,m2` selects both hosts. Names of different kinds must all match: `m*,agent`
 selects the hosts that match `m*` and are agents.

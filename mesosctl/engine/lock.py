@@ -1,14 +1,12 @@
 """The locks that allow only one operation at a time on a cluster.
 
-There are two kinds of lock. The first is a file lock on the control machine, which is the machine that runs mesosctl.
-The kernel releases the file lock when the mesosctl process exits. The second is a lock on every host, with an owner and
-an expiry time. mesosctl works on a host by sending shell programs to the host, and these programs take and renew the
-host's lock (resources/lock.sh).
+There are two kinds of lock. The first is a file lock on the control machine. The kernel releases the file lock when the
+mesosctl process exits. The second is a lock on every host, with an owner and an expiry time. mesosctl works on a host
+by sending shell programs to the host, and these programs take and renew the host's lock (resources/lock.sh).
 
-A run is one execution of mesosctl. A run that is killed leaves its locks on the hosts. The next run from the same
-control machine takes those locks over at once. This is safe because the new run holds the file lock, which proves that
-the earlier run is dead. A lock from another control machine is respected until it expires, or until `mesosctl unlock`
-releases it.
+A run that is killed leaves its locks on the hosts. The next run from the same control machine takes those locks over at
+once. This is safe because the new run holds the file lock, which proves that the earlier run is dead. A lock from
+another control machine is respected until it expires, or until `mesosctl unlock` releases it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Describes who holds the lock on a host, and builds the messages for a run that finds hosts locked.
 
-A run is one execution of mesosctl. A run changes hosts by sending shell programs to them. It locks each host first, so
-that two operators cannot change a host at once (see `lock.py`). If a host is already locked, the shell program prints a
-line about the holder. `Holder.parse` reads that line.
+A run changes hosts by sending shell programs to them. It locks each host first, so that two operators cannot change a
+host at once (see `lock.py`). If a host is already locked, the shell program prints a line about the holder.
+`Holder.parse` reads that line.
 """
 
 from __future__ import annotations

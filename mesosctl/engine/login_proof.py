@@ -6,9 +6,6 @@ login", and no packages are changed on any further host.
 
 Hosts are changed in parallel, so a bad upgrade could still break many hosts at once. To prevent that, one host goes
 first, and similar hosts wait until the first host has passed this check.
-
-In this module, `run` holds the connections, the facts gathered from each host, and the report of results. A "resource"
-is one piece of desired state, such as a list of installed packages.
 """
 
 from __future__ import annotations
@@ -112,11 +109,8 @@ def _refuse_if_another_host_lost_login(run: Run, host: Host, packages: Sequence[
         )
 
 
-def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
-    """Open a new SSH connection and run an empty program. If that fails, raise an error with advice for the repair.
-
-    `extra_message` is appended to the error's message.
-    """
+def _test_new_login(run: Run, host: Host, error_suffix: str = "") -> None:
+    """Open a new SSH connection and run an empty program. If that fails, raise an error with advice for the repair."""
     try:
         connection = connect_anew(run.transport, host)
         try:
@@ -136,7 +130,7 @@ def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
         self_test = _run_sshd_self_test(run, host)
         raise TransportError(
             LOGIN_LOST,
-            f"a new SSH login fails since packages were changed: {error.what}{self_test}{extra_message}",
+            f"a new SSH login fails since packages were changed: {error.what}{self_test}{error_suffix}",
             host=host.name,
             fix=f"keep any open SSH session to this host. There, or on its console, run `sshd -t`, `{upgrade}` and "
             "`systemctl restart sshd`. Do not run this again until you can log in: it could lock you out of other "

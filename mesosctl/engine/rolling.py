@@ -44,9 +44,7 @@ class RollingMember:
 def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
     """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart.
 
-    A resource is a piece of desired state, such as a file. A resource's `notify` lists the services that must restart
-    when the resource changes. An `Obstacle` is a special resource that only makes a check. The service must not restart
-    while that check fails.
+    The service must not restart while the check of an `Obstacle` fails.
     """
     return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
@@ -63,7 +61,6 @@ def read_member_state(dry_run: ResultReader) -> RollingMember:
         if isinstance(dry_run.resources[index], Obstacle) and result.status is Status.PENDING
     )
 
-    # `dry_run.members` has the state that each service on this host has reported, such as `leader`.
     mode = next((mode for mode in dry_run.members.values() if mode), "")
     ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
     return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)

@@ -425,7 +425,7 @@ class Run:
 
     def _show_lock_wait(self, host: Host, holder: str) -> None:
         if self._lock:
-            # `turn` is a mutex. It keeps this warning from mixing with the output of other threads.
+            # Keep this warning from mixing with the output of other threads.
             with self._listener.turn:
                 self._lock.warn_of_waiting(host, holder)
 

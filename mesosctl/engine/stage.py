@@ -1,8 +1,6 @@
 """Applies one stage to the hosts of a run, in an order that keeps the cluster available.
 
-A stage is a group of resources (files, packages, services) that all hosts must have before the next stage begins. The
-run holds the connections to the hosts, and the report of results. A host that fails is dropped from the run, and the
-remaining hosts are called "alive". There are three orders:
+There are three orders:
 
 - By default, all hosts are changed at once.
 - One host, the canary, restarts its service first. The other hosts follow in batches, but only if the service has come

@@ -1,9 +1,4 @@
-"""Defines `Step`, the unit of work that a command passes to the engine, which applies it to the hosts.
-
-A stage is a group of components (such as ZooKeeper or Docker) that must be in place on all hosts before the next stage
-begins. A step adds the function that computes a host's resources (its desired files, packages and services) for that
-stage.
-"""
+"""Defines `Step`, the unit of work that a command passes to the engine, which applies it to the hosts."""
 
 from __future__ import annotations
 

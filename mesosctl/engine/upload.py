@@ -1,10 +1,9 @@
 """Uploads the files that a host's resources need, before the shell program that applies those resources runs.
 
-A resource is a piece of desired state on a host. Two kinds of resource need uploads. An `Archive` is one tarball to
-unpack. A `Delivery` is a set of files, together with a command that uses the files.
+Two kinds of resource need uploads. An `Archive` is one tarball to unpack. A `Delivery` is a set of files, together with
+a command that uses the files.
 
-A file is not sent again if the host already has it. mesosctl learns that from the host's `Facts`, the data that were
-gathered from the host at the start of the command.
+A file is not sent again if the host already has it. mesosctl learns that from the host's `Facts`.
 """
 
 from __future__ import annotations
@@ -65,7 +64,6 @@ def _find_unsent_files(delivery: Delivery, facts: Facts | None) -> list[SentFile
     """Return the files of a delivery that the host does not have yet."""
     if not facts:
         return list(delivery.files)
-    # `facts.uploads` has the names of the files in the host's upload folder.
     return [file for file in delivery.files if file.path.rpartition("/")[2] not in facts.uploads]
 
 
@@ -76,6 +74,5 @@ def get_upload_path(archive: Archive) -> str:
 
 def _has_archive(archive: Archive, facts: Facts) -> bool:
     is_uploaded = archive.sha256 in facts.uploads
-    # `facts.releases` has the path and the checksum of each unpacked archive.
     is_unpacked = (archive.path, archive.sha256) in facts.releases
     return is_uploaded or is_unpacked
