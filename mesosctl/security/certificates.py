@@ -3,9 +3,8 @@
 This module makes the cluster's certificate authority (CA), the hosts' certificates, and Marathon's PKCS #12 keystores.
 It writes no files: `vault.py` stores the results.
 
-An `Identity` is a certificate with its private key, both as PEM. A `HostCertificate` is a host's `Identity` together
-with the certificate's names, its expiry time (`until`) and a `keystore`. The functions here leave `keystore` empty. For
-a host with Marathon, the caller fills it in with the result of `create_keystore`.
+The functions here leave `HostCertificate.keystore` empty. For a host with Marathon, the caller fills it in with the
+result of `create_keystore`.
 """
 
 from __future__ import annotations

@@ -1,12 +1,9 @@
 """Copies the certificates that are already installed ("held") on a secured cluster's hosts into the vault.
 
-The "vault" is the local copy of the cluster's certificates and passwords, on the machine that runs mesosctl. The vault
-can be out of date, because another operator may have issued or renewed a host's certificate from another machine. So
-a valid certificate that is found on a host takes precedence over the vault.
+The vault can be out of date, because another operator may have issued or renewed a host's certificate from another
+machine. So a valid certificate that is found on a host takes precedence over the vault.
 
-An `Identity` is a certificate with its private key. A `HostCertificate` adds the certificate's names, its expiry time
-(`until`) and Marathon's keystore. `Vault.hosts` stores each `HostCertificate` under a name, which is called its
-"holder":
+`Vault.hosts` stores each `HostCertificate` under a name, which is called its "holder":
 
 - `HOST` for a server, which is a host with ZooKeeper, a master or Marathon;
 - `agent@HOST` (from `agent_principal`) for a host that is only an agent;

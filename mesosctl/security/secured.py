@@ -1,11 +1,8 @@
 """Implements `secure: true` by turning on authentication, TLS and ZooKeeper's credentials in a cluster's settings.
 
-The passwords and certificates come from the "vault", a file with the secrets that mesosctl has generated for the
-cluster. Settings that the user has written in the inventory (the cluster's YAML file) take precedence over the
-generated settings. For example, the user can add credentials and access control lists, give ZooKeeper other
+The passwords and certificates come from the vault. Settings that the user has written in the inventory take precedence
+over the generated settings. For example, the user can add credentials and access control lists, give ZooKeeper other
 credentials, or override a flag.
-
-The imported constants `OPERATOR`, `AGENT` and `MARATHON` are the user names of the three generated accounts.
 """
 
 from __future__ import annotations

@@ -2,14 +2,11 @@
 
 The vault is a JSON file on the machine that runs mesosctl. `model/vault.py` defines its classes.
 
-A "generation" is a certificate authority (CA) with a set of passwords. Its field `made` is its creation time. The hosts
-authenticate themselves with the vault's first generation, but accept the secrets of every generation. A rotation has
-three steps: add a new generation, move the new generation to the front, and remove the old generation. The hosts are
-updated after each step, so that any two programs can always authenticate each other.
+The hosts authenticate themselves with the vault's first generation, but accept the secrets of every generation. A
+rotation has three steps: add a new generation, move the new generation to the front, and remove the old generation. The
+hosts are updated after each step, so that any two programs can always authenticate each other.
 
-`Vault.hosts` has the hosts' certificates. Each is a `HostCertificate`: the certificate with its private key
-(`identity`), its names, its expiry time (`until`), and Marathon's keystore. A certificate is stored under a name, which
-is called its "holder":
+`Vault.hosts` has the hosts' certificates. A certificate is stored under a name, which is called its "holder":
 
 - `HOST` for a "server", which is a host with ZooKeeper, a master or Marathon. Servers also get secrets that are valid
   in the whole cluster.
@@ -18,7 +15,6 @@ is called its "holder":
 
 `Vault.issued` lists the fingerprint and the holder of each issued certificate, including certificates that other
 operators issued from their machines. That list is enough to revoke a certificate that is missing from `Vault.hosts`.
-`Vault.keystore` is the password of Marathon's keystores.
 """
 
 from __future__ import annotations

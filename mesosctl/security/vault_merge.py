@@ -1,8 +1,7 @@
 """Merges two copies of a cluster's vault: this machine's copy, and a copy from an export file or from a master.
 
-The vault holds the certificates and passwords of a secured cluster. A "generation" is a certificate authority (CA) with
-a set of passwords. A rotation replaces one generation by the next in three steps (see `RotationStep`). The two copies
-may be at different steps, and each may have certificates or CA keys that the other lacks.
+A rotation replaces one generation by the next in three steps (see `RotationStep`). The two copies may be at different
+steps, and each may have certificates or CA keys that the other lacks.
 
 `Vault.trusted` is the PEM text of the generations' CAs, with the CA in use first. Every step of a rotation changes that
 text, so two copies with the same text are at the same step. `Vault.retired` has the fingerprints of the CAs that
@@ -109,7 +108,6 @@ def _merge_host_certificates(ours: Vault, theirs: Vault) -> Vault:
         if fingerprint(certified.identity.certificate) not in revoked_fingerprints
     }
 
-    # `issued` lists the fingerprints of issued certificates, so that these certificates can be revoked later.
     issued = drop_revoked({*ours.issued, *theirs.issued}, revoked)
     # `rotating` stays set until all hosts have dropped the old generation. If either copy knows that this has happened,
     # the rotation is over.
