@@ -18,7 +18,7 @@ __all__ = ["Problem", "Severity", "merge_problems"]
 
 @frozen()
 class Problem:
-    """What is wrong, where, and what to do about it.
+    """What is wrong, where, and what to do about it. A problem that stops an operation is called a refusal.
 
     Code may base decisions on `id`, `hosts`, `apps` and `severity`. The texts are only for people, and no code parses
     them.

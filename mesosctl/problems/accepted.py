@@ -1,8 +1,6 @@
 """Tracks which refusals the operator has overridden with `--accept ID` during one operation.
 
-A refusal is a `Problem` that stops an operation, usually because data would be lost. To "accept" a refusal is to
-override it. When a safety check finds a problem, the check calls `Accepted.covers` to learn whether the operation may
-continue.
+When a safety check finds a problem, the check calls `Accepted.covers` to learn whether the operation may continue.
 """
 
 from __future__ import annotations

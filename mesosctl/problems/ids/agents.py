@@ -1,7 +1,4 @@
-"""Declares the ids of problems with Mesos agents, their disks and their Docker engine.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids of problems with Mesos agents, their disks and their Docker engine."""
 
 from mesosctl.problems.ids import IdKind, declare
 

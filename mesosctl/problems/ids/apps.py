@@ -1,7 +1,4 @@
-"""Declares the ids of problems with apps, pods, jobs and their volumes.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids of problems with apps, pods, jobs and their volumes."""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,7 +1,6 @@
 """Declares the ids of failures to connect to a host over SSH and to become root there.
 
 A failed connection raises `TransportError`, whose attribute `cause` is one of these ids.
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
 """
 
 from mesosctl.problems.ids import IdKind, declare

@@ -1,7 +1,4 @@
-"""Declares the ids of problems with a host's operating system, packages, network and proxy.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids of problems with a host's operating system, packages, network and proxy."""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,7 +1,4 @@
-"""Declares the ids of problems with a cluster's identity (its name and members), its secrets and its certificates.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids of problems with a cluster's identity (its name and members), its secrets and its certificates."""
 
 from mesosctl.problems.ids import IdKind, declare
 

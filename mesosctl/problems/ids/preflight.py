@@ -1,7 +1,6 @@
 """Declares the ids of the preflight checks, which test whether the hosts are fit to run the cluster.
 
 The ids are in the order in which `mesosctl check` reports them. `meaning` states what is true if a check passes.
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
 """
 
 from mesosctl.problems.ids import IdKind, declare

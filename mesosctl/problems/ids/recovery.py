@@ -1,7 +1,4 @@
-"""Declares the ids with which mesosctl refuses to remove, patch, upgrade or recover hosts, or to restore a backup.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids with which mesosctl refuses to remove, patch, upgrade or recover hosts, or to restore a backup."""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,7 +1,4 @@
-"""Declares the ids of the failures that can occur on one host while a command works on that host.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids of the failures that can occur on one host while a command works on that host."""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,7 +1,4 @@
-"""Declares the ids of problems with the ingress, DNS names and monitoring, and of problems that any service can have.
-
-`mesosctl explain ID` and the manual show these texts. `Declaration` describes their parts.
-"""
+"""Declares the ids of problems with the ingress, DNS names and monitoring, and of those that any service can have."""
 
 from mesosctl.problems.ids import IdKind, declare
 
