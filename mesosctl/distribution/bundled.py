@@ -93,8 +93,8 @@ class ArchiveEntry:
 def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return a copy of the cluster whose `bundles` has a bundle for each platform that its hosts need.
 
-    `facts` has what is known about each host, by host name. Hosts that do not run the runtime, such as hosts with
-    Apache Mesos, need no bundle. Bundles that are not cached are packed first. Raises MesosctlError if that fails.
+    Hosts that do not run the runtime, such as hosts with Apache Mesos, need no bundle. Bundles that are not cached are
+    packed first. Raises MesosctlError if that fails.
     """
     bundles: dict[Platform, Bundle] = {}
     for host in cluster.hosts:

@@ -1,8 +1,7 @@
 """Collects the PyPI packages that mesosctl's runtime needs, in builds that run on a given host.
 
-The runtime is mesosctl's own implementation of Mesos and Marathon. `bundled.py` puts the runtime and these packages
-into one archive, so that hosts download nothing. A package's requirements depend on the Python version and the machine,
-so they are evaluated for the host's `Platform`.
+`bundled.py` puts the runtime and these packages into one archive, so that hosts download nothing. A package's
+requirements depend on the Python version and the machine, so they are evaluated for the host's `Platform`.
 
 If all packages are installed on this machine, in builds that also run on the host, the installed files are used.
 Otherwise pip downloads the same versions for the host's Python. pip first tries this machine's own network settings,

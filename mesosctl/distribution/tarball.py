@@ -1,8 +1,8 @@
 """Downloads and verifies release tarballs on the machine where mesosctl runs, before they are sent to the hosts.
 
-Most tarballs are declared in the inventory, the YAML file that describes the cluster. There is one other tarball, the
-*pinned* release of ZooKeeper, whose version and checksum are fixed in mesosctl's source. A server gets the pinned
-release if it gets ZooKeeper neither from an OS package nor from a declared tarball.
+Most tarballs are declared in the inventory. There is one other tarball, the *pinned* release of ZooKeeper, whose
+version and checksum are fixed in mesosctl's source. A server gets the pinned release if it gets ZooKeeper neither from
+an OS package nor from a declared tarball.
 
 A tarball with an HTTP(S) URL is downloaded into the local folder where mesosctl keeps the cluster's state. The file is
 named after its checksum. No tarball is used unless it has the expected SHA-256.
@@ -81,9 +81,7 @@ def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[Decla
     """
     if not cluster.zookeeper.tarball:
         for facts in servers:
-            # `choose_tarball` returns None if the server gets ZooKeeper from an OS package. `facts.releases` has the
-            # directory and the SHA-256 of each archive that the server has already unpacked. `HOME` is ZooKeeper's
-            # directory.
+            # `choose_tarball` returns None if the server gets ZooKeeper from an OS package.
             if (tarball := choose_tarball(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
                 return [DeclaredTarball(tarball, location="zookeeper.mirror", checksum="")]
     return []
@@ -92,7 +90,7 @@ def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[Decla
 def list_pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
     """Return `[the pinned release]` if one of the cluster's ZooKeeper servers still needs it, and otherwise [].
 
-    `facts` is keyed by host name. Servers that are missing from `facts` are ignored.
+    Servers that are missing from `facts` are ignored.
     """
     return list_needed_pinned(
         cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts)

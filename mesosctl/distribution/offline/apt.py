@@ -1,9 +1,8 @@
 """Downloads Debian and Ubuntu packages, with all their dependencies, for an offline bundle.
 
-An offline bundle is one file with everything that hosts without internet access need. The apt of the machine that runs
-mesosctl resolves and downloads the packages. apt gets a private root directory, so it neither uses nor changes this
-machine's installed packages. apt accepts only packages that the repositories' keys have signed. See apt.conf(5),
-sources.list(5) and deb822(5).
+The apt of the machine that runs mesosctl resolves and downloads the packages. apt gets a private root directory, so it
+neither uses nor changes this machine's installed packages. apt accepts only packages that the repositories' keys have
+signed. See apt.conf(5), sources.list(5) and deb822(5).
 """
 
 from __future__ import annotations

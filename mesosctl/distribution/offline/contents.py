@@ -156,16 +156,15 @@ class FileRanges(io.RawIOBase):
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
         """Fill `buffer` from the range that contains the current position, and return the number of bytes read."""
-        # `range_start` is where a range begins in the joined content, and `offset` is where it begins in the real file.
-        range_start = 0
-        for offset, size in self._ranges:
-            if self._at < range_start + size:
-                self._file.seek(offset + self._at - range_start)
-                data = self._file.read(min(len(buffer), range_start + size - self._at))
+        joined_start = 0
+        for file_offset, size in self._ranges:
+            if self._at < joined_start + size:
+                self._file.seek(file_offset + self._at - joined_start)
+                data = self._file.read(min(len(buffer), joined_start + size - self._at))
                 buffer[: len(data)] = data
                 self._at += len(data)
                 return len(data)
-            range_start += size
+            joined_start += size
         return 0
 
     def close(self) -> None:

@@ -81,8 +81,8 @@ class BundleMaker:
     def list_tarballs(self) -> list[tarball.DeclaredTarball]:
         """Return the tarballs that the hosts need and that have to be downloaded. Local files are left out.
 
-        Most tarballs are declared in the inventory, the YAML file that describes the cluster. The list also has
-        mesosctl's default ("pinned") release of ZooKeeper, if a freshly installed host would need that release.
+        Most tarballs are declared in the inventory. The list also has mesosctl's default ("pinned") release of
+        ZooKeeper, if a freshly installed host would need that release.
         """
         needed = list(tarball.list_declared(self.cluster))
         if self.cluster.with_role(Role.ZOOKEEPER):
@@ -179,8 +179,8 @@ class BundleMaker:
     def _list_platforms(self) -> list[Platform]:
         """Return the distinct platforms (Python, architecture, libc) for which the runtime must be packed."""
         platforms: dict[Platform, None] = {}
-        # A host's platform is normally derived from its "facts", which the host reports about itself. No host is asked
-        # here, so use the facts that a freshly installed host of each system would report.
+        # A host's platform is normally derived from its facts. No host is asked here, so use the facts that a freshly
+        # installed host of each system would report.
         host_facts = [requirements.make_fresh_host_facts(system) for system in self.systems]
         # On the RHEL family, the bundle provides Python as a package, and `offered_python` is that package's name. But
         # existing hosts may have been set up with python3.11, and they keep using python3.11. So pack the runtime for

@@ -1,8 +1,7 @@
 """Downloads packages of the RHEL family, with all their dependencies, for an offline bundle.
 
-An offline bundle is one file with everything that hosts without internet access need. The dnf of the machine that runs
-mesosctl resolves and downloads the packages, through the proxy in dnf's own configuration. dnf gets an empty root
-directory, so it neither uses nor changes this machine's installed packages.
+The dnf of the machine that runs mesosctl resolves and downloads the packages, through the proxy in dnf's own
+configuration. dnf gets an empty root directory, so it neither uses nor changes this machine's installed packages.
 
 Every rpm must be signed with a key that one of the repositories lists. Those keys go into the bundle, so that the hosts
 can verify the signatures again. See dnf(8), dnf.conf(5) and createrepo_c(8).

@@ -1,7 +1,6 @@
 """Saves Docker images to files for an offline bundle.
 
-An offline bundle is one file with everything that hosts without internet access need. The images come from this
-machine's Docker engine. If the engine does not have an image, it pulls the image first.
+The images come from this machine's Docker engine. If the engine does not have an image, it pulls the image first.
 """
 
 from __future__ import annotations

@@ -1,11 +1,8 @@
 """Works out which packages and repositories an offline bundle needs for a cluster on an operating system.
 
-An offline bundle is one file with everything that hosts without internet access need. A "system" (`TargetSystem`) is an
-operating system release on one architecture.
-
-Normally each component (ZooKeeper, Docker …) chooses its packages from a host's `Facts`, which the host reports about
-itself. Here there may be no host to ask. So this module makes up the facts of a freshly installed host, and asks each
-component what it would install on that host.
+Normally each component (ZooKeeper, Docker …) chooses its packages from a host's `Facts`. Here there may be no host to
+ask. So this module makes up the facts of a freshly installed host, and asks each component what it would install on
+that host.
 """
 
 from __future__ import annotations
@@ -192,8 +189,8 @@ def list_component_packages(
     Each item is a pair: the component's title, and a `Packages` object with the names of the packages.
     """
     for name in components:
-        # A component's "resources" are the files, services and packages that it needs. Skip the component `ssh_keys`.
-        # It installs no packages, and computing its resources would require the SSH keys.
+        # Skip the component `ssh_keys`. It installs no packages, and computing its resources would require the SSH
+        # keys.
         if name != "ssh_keys":
             module = tasks.module_of(name)
             yield from ((module.TITLE, item) for item in _select_packages(module.resources(cluster, host, facts)))

@@ -1,9 +1,8 @@
 """The base class for downloading the packages of an offline bundle with apt (`apt.py`) or dnf (`dnf.py`).
 
-An offline bundle is one file with everything that hosts without internet access need. To download the packages, the
-package manager runs with a private root directory in which nothing is installed. The package manager therefore
-downloads every dependency, and can do so for any release of the target distribution. The packages and package lists of
-the machine that runs mesosctl stay untouched.
+To download the packages, the package manager runs with a private root directory in which nothing is installed. The
+package manager therefore downloads every dependency, and can do so for any release of the target distribution. The
+packages and package lists of the machine that runs mesosctl stay untouched.
 """
 
 from __future__ import annotations
