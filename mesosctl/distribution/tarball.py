@@ -75,10 +75,7 @@ def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
 
 
 def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
-    """Return `[the pinned release]` if any of these ZooKeeper servers still needs that release, and otherwise [].
-
-    Each item of `servers` has the facts that one server has reported about itself, such as its OS.
-    """
+    """Return `[the pinned release]` if any of these ZooKeeper servers still needs that release, and otherwise []."""
     if not cluster.zookeeper.tarball:
         for facts in servers:
             # `choose_tarball` returns None if the server gets ZooKeeper from an OS package.

@@ -1,8 +1,7 @@
 """Defines a *run*: a set of hosts, a connection to each host, and the report of what was done on the hosts.
 
-`Run` only reads from the hosts, mainly their *facts* (OS, addresses, installed software). `ApplyingRun` can also
-apply *resources*, which are pieces of desired state such as a file or a service. Resources are applied in *stages*: all
-hosts finish one stage before the next stage begins.
+`Run` only reads from the hosts, mainly their *facts* (OS, addresses, installed software). `ApplyingRun` can also apply
+resources.
 
 No helper is installed on the hosts. Each piece of work is one POSIX sh *program*, which mesosctl generates, sends over
 SSH, and runs as root. The program prints a line for each result.

@@ -64,7 +64,7 @@ MOVING = "moving"
 FIRST_EDITION, LATEST_EDITION = 1, 3
 """The lowest and highest value of the key `defaults`.
 
-That key selects an *edition*, which is a numbered set of default settings.
+That key selects an edition.
 """
 
 

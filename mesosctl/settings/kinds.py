@@ -1,9 +1,9 @@
 """The basic *kinds*, or types, of values in an inventory: text, numbers, booleans, choices, lists and mappings.
 
-The inventory is the YAML file that describes a cluster, and each of its keys is declared with a kind. The kind reads
-and validates the key's YAML node, and provides the key's JSON Schema. For an invalid value, the kind calls
-`reader.error` with the node or with the node's position (`node.mark`). That call records the error and returns the
-placeholder `INVALID`, and the kind returns the placeholder instead of a value.
+Each key of the inventory is declared with a kind. The kind reads and validates the key's YAML node, and provides the
+key's JSON Schema. For an invalid value, the kind calls `reader.error` with the node or with the node's position
+(`node.mark`). That call records the error and returns the placeholder `INVALID`, and the kind returns the placeholder
+instead of a value.
 
 The YAML parser leaves every scalar as text, and only the kind interprets that text. So YAML's own conversions (`no` to
 false, `1:30` to 90, `010` to 8) never apply.

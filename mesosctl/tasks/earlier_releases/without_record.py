@@ -88,8 +88,7 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
 def read_certified_servers(state: ClusterState) -> set[str]:
     """Return the addresses of the servers for which the machine that runs mesosctl has stored a certificate.
 
-    The certificates are in the "vault", the cluster's store of certificates and passwords in the local folder `state`.
-    Raise MesosctlError if the vault cannot be read.
+    The certificates are in the vault in the local folder `state`. Raise MesosctlError if the vault cannot be read.
     """
     stored = vault.read(state)
     if not stored:
