@@ -5,9 +5,13 @@ outside ── eth0 ── agent ── docker0 ── container
 
 from __future__ import annotations
 
+import os
 import re
 import select
+import shlex
+import signal
 import socket
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -15,7 +19,8 @@ from typing import NamedTuple
 import pytest
 
 from mesosctl.inventory.load import read_bytes
-from mesosctl.tasks.firewall.task_port_filter import TABLE, render_rules
+from mesosctl.tasks.firewall.task_port_filter import TABLE, UNIT, FilterUnit, render_rules
+from mesosctl.templates import render
 from tests import needs
 from tests.integration.namespaces import Namespace, temporary_namespace
 from tests.waiting import eventually
@@ -47,14 +52,18 @@ table inet docker {{
 """
 
 
+def make_rules() -> str:
+    cluster = read_bytes(INVENTORY.encode(), Path("/nonexistent/inventory.yaml"), require_secrets=False).cluster
+    return render_rules(cluster, cluster.host("a1"))
+
+
 class Site(NamedTuple):
     outside: Namespace
     agent: Namespace
     container: Namespace
 
     def load_rules(self) -> None:
-        cluster = read_bytes(INVENTORY.encode(), Path("/nonexistent/inventory.yaml"), require_secrets=False).cluster
-        self.agent.sh("nft -f -", render_rules(cluster, cluster.host("a1")))
+        self.agent.sh("nft -f -", make_rules())
 
     def count_drops(self) -> int:
         return int(re.search(r"packets (\d+)", self.agent.sh(f"nft list table inet {TABLE}"))[1])
@@ -159,3 +168,19 @@ def test_loading_the_rules_keeps_open_connections_and_other_tables(site: Site) -
             assert connection.recv(100) == b"still here"
 
     assert site.agent.sh("nft list table inet docker") == others
+
+
+def test_the_service_loads_the_rules_again_after_each_flush(tmp_path: Path) -> None:
+    rules = tmp_path / "rules.nft"
+    rules.write_text(make_rules())
+    command = re.search("^ExecStart=(.*)", render(UNIT, FilterUnit("c", TABLE, str(rules))), re.MULTILINE)[1]
+
+    with temporary_namespace("flushed") as host:
+        service = subprocess.Popen(["ip", "netns", "exec", host.name, *shlex.split(command)], start_new_session=True)
+        try:
+            for _ in range(3):
+                eventually(lambda: TABLE in host.sh("nft list tables"))
+                host.sh("nft flush ruleset")
+        finally:
+            os.killpg(service.pid, signal.SIGKILL)
+            service.wait()
