@@ -70,14 +70,11 @@ class AgentState:
     """Whether the agent accepts Docker tasks while the host's Docker engine is enabled but not running."""
     stray_containers: tuple[str, ...] = ()
     """The agent's Docker containers that keep running although their tasks have ended."""
-    reserves_memory: bool = False
-    """Whether the agent keeps memory for the servers on its host, and so offers less than the machine allows."""
+    held_reserve: SetAside | None = None
+    """The agent's report that its tasks hold more memory than it offers, if it keeps memory for servers.
 
-    @property
-    def held_reserve(self) -> SetAside | None:
-        """The agent's report that its tasks hold more memory than it offers, if it keeps memory for servers."""
-        shortfalls = (item for item in self.set_aside if (item.kind, item.id) == (RESOURCE, "mem"))
-        return next(shortfalls, None) if self.reserves_memory else None
+    That is no failure, so the report is not in `set_aside`.
+    """
 
     @property
     def state(self) -> RoleState:
@@ -153,13 +150,17 @@ def _build_status_script(cluster: Cluster, host: Host) -> str:
 
 
 def _parse_status(answer: PrintedValues) -> AgentState:
+    items = set_aside.parse_items(answer.first("agent_set_aside"))
+    lacking_memory = (item for item in items if (item.kind, item.id) == (RESOURCE, "mem"))
+    held_reserve = next(lacking_memory, None) if answer.first("reserves_memory") == "yes" else None
+
     return AgentState(
         registered=answer.first("registered") == "yes",
-        set_aside=set_aside.parse_items(answer.first("agent_set_aside")),
+        set_aside=tuple(item for item in items if item is not held_reserve),
         unmounted=tuple(answer.all("agent_unmounted")),
         docker_stopped=answer.first("docker_stopped") == "yes",
         stray_containers=tuple(answer.all("stray_container")),
-        reserves_memory=answer.first("reserves_memory") == "yes",
+        held_reserve=held_reserve,
     )
 
 
@@ -184,7 +185,7 @@ def _find_problems(state: AgentState) -> Iterator[Problem]:
 
     # A resource is set aside if the machine has become too small for it. Any other such item is a volume.
     for item in state.set_aside:
-        if item.kind == RESOURCE and item is not state.held_reserve:
+        if item.kind == RESOURCE:
             fix = (
                 "enlarge the machine again, move its tasks with `mesosctl drain HOST`, or lower the resources that "
                 "its apps ask for"

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
-from mesosctl.facts import make_typical_facts
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
+from mesosctl.facts.mesos import MESOS_FLAGS, MesosFacts, ServiceConfiguration
 from mesosctl.inspection.check import HostView
 from mesosctl.inspection.check.clock import ClockOffset
 from mesosctl.inspection.check.memory import check_memory
@@ -69,14 +70,21 @@ def test_the_agent_subtracts_the_reserve_only_from_what_it_detects(monkeypatch, 
     assert [resource.scalar.value for resource in resources if resource.name == "mem"] == [offered]
 
 
+def facts_of_running_agent(cluster: Cluster) -> Facts:
+    flags = {name: value for name, value in agent_flags(cluster, cluster.host("h1")).items() if name in MESOS_FLAGS}
+    return replace(
+        make_typical_facts("debian"), mesos=MesosFacts(agent=ServiceConfiguration(started=True, flags=flags))
+    )
+
+
 def test_a_change_of_the_edition_is_announced_and_needs_no_drain() -> None:
     before, after = cluster_of("defaults: 2"), cluster_of("defaults: 3")
-    running = ServiceConfiguration(started=True, flags=agent_flags(before, before.host("h1")))
-    facts = replace(make_typical_facts("debian"), mesos=MesosFacts(agent=running))
+    facts = facts_of_running_agent(before)
 
     assert find_agent_change(after, after.host("h1"), facts) is None
     note, _service = agent.resources(after, after.host("h1"), facts)
     assert "keeps up to 2912 MB" in note.check
+    assert len(agent.resources(after, after.host("h1"), facts_of_running_agent(after))) == 1, "only once"
 
 
 @pytest.mark.parametrize(("edition", "failures", "warnings"), [(2, 1, 0), (3, 0, 1)])
@@ -84,8 +92,11 @@ def test_tasks_that_hold_the_reserve_are_only_a_warning(edition: int, failures: 
     cluster, probe, answer = cluster_of(f"defaults: {edition}"), agent.COMPONENT.probe, PrintedValues("n")
     if "tell reserves_memory yes" in probe.ask(cluster, cluster.host("h1")):
         answer.add_line("n reserves_memory yes")
-    state = replace(probe.read(answer), set_aside=(SetAside(RESOURCE, "mem", "tasks need 2500 MB"),))
+    shortfall = SetAside(RESOURCE, "mem", "tasks need 2500 MB")
+    with patch("mesosctl.tasks.common.set_aside.parse_items", return_value=(shortfall,)):
+        state = probe.read(answer)
 
+    assert len(state.set_aside) == failures
     assert len(list(probe.problems(state))) == failures
     assert len(list(agent.find_memory_warnings([HostStatus(host="h1", standings={Role.AGENT: state})]))) == warnings
 
