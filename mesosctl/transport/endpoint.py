@@ -351,7 +351,6 @@ def _get_stated_user(host: Host) -> str | None:
 
 def get_ssh_destination(host: Host) -> tuple[str, Ssh]:
     """Return the name or address that a user would pass to `ssh` for this host, and the host's SSH settings."""
-    # `host.entry` is the name or address that the inventory lists for the host.
     address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
 
