@@ -1,14 +1,11 @@
 """Updates this machine's cached knowledge of a cluster from the cluster's servers.
 
-The servers are the hosts with ZooKeeper, a master or Marathon. They keep the cluster's secrets, and a *record* that
-lists all hosts with their roles and addresses. Each machine that runs mesosctl caches the secrets and the record in a
-state folder for that cluster.
+Each machine that runs mesosctl caches the cluster's secrets and the cluster record in a state folder for that cluster.
 
-Many commands refresh the cache as a side effect, when they query the hosts for *facts* (their current state). This
-module serves the other commands, which would otherwise work with a missing or outdated cache.
+Many commands refresh the cache as a side effect, when they query the hosts for facts. This module serves the other
+commands, which would otherwise work with a missing or outdated cache.
 
-A `DeclaredCluster` is the cluster as the operator's inventory file describes it. `resolve_cluster` completes that
-description with the cache, and with facts if any are given.
+`resolve_cluster` completes a `DeclaredCluster` with the cache, and with facts if any are given.
 """
 
 from __future__ import annotations
@@ -35,13 +32,10 @@ def is_cache_incomplete(cluster: Cluster) -> bool:
     No host is contacted, so a cache that is merely outdated is not noticed.
     """
     state = ClusterState(cluster.state_dir)
-    # `cluster.vault` is set only for a secured cluster, which needs certificates and passwords.
     if cluster.vault and not state.secrets.exists():
         return True
 
     if record := read_cached(state):
-        # A host's `entry` is the name or address by which the inventory lists the host. The record knows a host if the
-        # entry is a key of `record.roles`, or is among the further addresses from the servers' configuration files.
         recorded = {*record.roles, *record.other_addresses}
         return any(host.entry not in recorded for host in cluster.hosts)
 

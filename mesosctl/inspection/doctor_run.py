@@ -1,8 +1,7 @@
 """Runs `mesosctl doctor`: gathers the hosts' facts, queries the services, tests the agents, and lists the causes.
 
-A *cause* is a problem that keeps the cluster from being healthy, with its evidence and a fix. A *probe* is an active
-test, such as launching a task or requesting an app's URL. `examine` is the entry point. It starts with the causes from
-`doctor.py`, and adds the causes that the other modules of this package find.
+`examine` is the entry point. It starts with the causes from `doctor.py`, and adds the causes that the other modules of
+this package find.
 """
 
 from __future__ import annotations

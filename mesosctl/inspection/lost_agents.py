@@ -3,8 +3,6 @@
 If only SSH fails, the fault may lie in the network between this machine and the host. If the master has lost the agent
 too, the host itself is down or cut off. The operator then needs to know how to continue without the host, especially if
 apps have persistent volumes on that host.
-
-A "cause" is a problem that `doctor` reports. A "resident" is an app instance that has persistent volumes.
 """
 
 from __future__ import annotations

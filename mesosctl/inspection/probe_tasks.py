@@ -144,7 +144,6 @@ def _build_task_info(task: ProbeTask, offer: Json) -> Json | None:
     resources = [{**free[name], "scalar": {"value": need}} for name, need in NEEDS.items()]
     resources.append({**free["ports"], "ranges": {"range": [{"begin": task.port, "end": task.port}]}})
 
-    # `ANY` is the wildcard address on which the task listens.
     variables = {"PORT0": str(task.port), "ANY": "::" if ":" in task.host.address else "0.0.0.0"}
     command = {
         "value": importlib.resources.files(__package__).joinpath("probe_task.sh").read_text(),

@@ -1,7 +1,7 @@
 """Gathers the status of a cluster, for `mesosctl status` and for other commands that need to know its health.
 
-Each host runs one shell program that queries systemd and all of the host's services. The *components* are ZooKeeper,
-the masters, the agents, Marathon and so on. Each component has a `probe` object with three methods:
+Each host runs one shell program that queries systemd and all of the host's services. Each component has a `probe`
+object with three methods:
 
 - `ask` returns the component's part of the shell program.
 - `read` parses one host's answer into a *standing*, which is the state of the service on that host.

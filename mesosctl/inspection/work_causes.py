@@ -1,8 +1,7 @@
 """Finds the problems for `mesosctl doctor` that only show when the cluster tries to run apps.
 
-A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from two sources. The first
-source is the *probes*, which are test tasks that `doctor` launches on the agents. The second source is
-`status.troubled_apps`, which has Marathon's diagnoses of the apps that do not work.
+Most causes here come from two sources. The first source is the *probes*, which are test tasks that `doctor` launches on
+the agents. The second source is `status.troubled_apps`, which has Marathon's diagnoses of the apps that do not work.
 
 A diagnosis has a field `cause` too, but that field is only a short code such as "resources". The text here calls that
 code the app's *reason*.
@@ -112,7 +111,6 @@ def find_cut_off_agents(status: ClusterStatus, explained_hosts: Collection[str])
 
     The hosts in `explained_hosts` already have another cause, and are skipped.
     """
-    # `host.standings` has what each service on the host reports about itself, by role.
     states = (host.standings.get(Role.MASTER) for host in status.hosts)
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
     if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained_hosts):

@@ -1,12 +1,8 @@
 """Decides which Marathon an `app`, `job` or `secret` command talks to, and with which credentials.
 
 Most of these commands only need Marathon's address and a user. If no address is given, the address comes from the
-inventory, the YAML file that declares the cluster. If there is no inventory either, the command uses the local test
-cluster of `mesosctl dev`, if that cluster is running. `ClusterConnection` also provides clients for the Mesos master
-and the agents of the same cluster.
-
-A `Login` is a user name with its password. A secured cluster has passwords and certificates, which together are its
-`vault`. This machine keeps a copy of the vault in a folder for that cluster, the state folder.
+inventory. If there is no inventory either, the command uses the local test cluster of `mesosctl dev`, if that cluster
+is running. `ClusterConnection` also provides clients for the Mesos master and the agents of the same cluster.
 """
 
 from __future__ import annotations

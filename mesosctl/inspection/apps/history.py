@@ -4,9 +4,6 @@ Each change makes Marathon store a new version of the definition. A version's na
 Marathon also keeps a log of events, such as "changed" and "crashed". From the versions and the events, this module
 works out what each version changed, who made the change, and whether the version failed. The module also picks the
 version that a rollback should return to.
-
-A `Spec` is a definition as JSON. `Verbatim` and `AppOrPod` hold one of Marathon's responses both as JSON and in decoded
-form. Their attribute `answer` is the decoded form.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Streams the stdout and stderr of a job's run, and waits for the run to finish.
 
-A job is a one-off or scheduled command that Marathon runs. Each execution is a "run", which has one task for each
-attempt. The output is polled from Marathon, and handed to a callback. The `job` commands use this module.
+The output is polled from Marathon, and handed to a callback. The `job` commands use this module.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Reads Marathon's jobs and their runs, for `mesosctl job list`, `job show`, `job history` and `job logs`.
 
-A job is a one-off or scheduled command, and a "run" is one execution of a job. A run is "missed" if it did not start at
-its scheduled time. Marathon reports a job's active, successful, failed and missed runs separately. This module merges
-them into one list of `ListedRun`.
+A run is "missed" if it did not start at its scheduled time. Marathon reports a job's active, successful, failed and
+missed runs separately. This module merges them into one list of `ListedRun`.
 """
 
 from __future__ import annotations

@@ -8,8 +8,7 @@ The user's own file may still say 100 MB, and Marathon refuses to shrink a volum
 earlier sizes in the label `KEPT_VOLUMES`, with 0 for an added volume. When the user applies the old file again, that
 label tells mesosctl to put the kept sizes into the definition.
 
-This module builds such definitions, and the messages about them. A `Spec` is a definition as JSON, and a `RunSpec` is a
-parsed definition.
+This module builds such definitions, and the messages about them.
 """
 
 from __future__ import annotations

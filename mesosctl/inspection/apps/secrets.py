@@ -1,7 +1,6 @@
 """Reads from Marathon which secrets the current user may use, and which apps still run with outdated values.
 
-A secret is a value that Marathon stores, and passes to the apps that refer to it by name. Only the status of secrets is
-read here, never their values. Not every Marathon has this feature.
+Only the status of secrets is read here, never their values. Not every Marathon has this feature.
 """
 
 from __future__ import annotations

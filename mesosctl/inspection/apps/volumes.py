@@ -1,8 +1,5 @@
 """Fetches the persistent volumes of apps and pods from the agents, for `mesosctl volume list`.
 
-An agent's `Holdings` are its live volumes, plus the destroyed volumes that it still keeps in its trash. A "resident" is
-an app instance that has persistent volumes.
-
 While a volume is being moved to another agent, it exists on both agents. The instance uses only one of the two, and the
 other is called a "spare".
 """

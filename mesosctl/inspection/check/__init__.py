@@ -1,7 +1,7 @@
 """The preflight checks of `mesosctl check`, which decide whether the hosts are fit for the cluster.
 
-The checks contact no host. They examine the *facts* that each host has already reported about itself. Every result is a
-`Problem` and concerns one host or the whole cluster. A check that passes returns a `Problem` with the severity OK.
+The checks contact no host. They examine the facts that were already gathered. Every result is a `Problem` and concerns
+one host or the whole cluster. A check that passes returns a `Problem` with the severity OK.
 
 The module `host` checks each host by itself, and `network` checks the connections between hosts. `safety` reports what
 `mesosctl bootstrap` would refuse to do. `all_checks` runs all checks, and `repair` fixes what can be fixed.

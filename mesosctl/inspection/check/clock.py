@@ -1,7 +1,7 @@
 """Checks, for `mesosctl check`, that the hosts' clocks agree with each other and with the control machine's clock.
 
-The control machine is the machine that runs mesosctl. A host's *offset* is the number of seconds by which its clock is
-ahead of the control machine's. Each host's offset is compared with the median offset of all hosts.
+A host's *offset* is the number of seconds by which its clock is ahead of the control machine's. Each host's offset is
+compared with the median offset of all hosts.
 
 A host reads its clock at some moment between mesosctl's request and the answer. An overloaded host can take seconds to
 answer. So an offset is only known to lie in a range, from `Facts.clock` to `Facts.clock + Facts.clock_uncertainty`. A

@@ -1,9 +1,7 @@
 """Checks, for `mesosctl check`, that a cluster uses the latest edition of the inventory's defaults.
 
-An *edition* is a numbered set of default settings. The inventory selects an edition with a line such as `defaults: 1`,
-and `cluster.defaults` is that number. An existing cluster keeps its edition when mesosctl is upgraded, and an old
-cluster may have no edition at all. The check lists the settings that the latest edition would add, and tells the
-operator how to switch.
+The inventory selects an edition with a line such as `defaults: 1`, and `cluster.defaults` is that number. The check
+lists the settings that the latest edition would add, and tells the operator how to switch.
 
 `cluster.origins` records where the cluster's settings came from: from the edition, or from the inventory itself.
 """
@@ -77,7 +75,6 @@ def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Proble
 
 def _list_added_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return the inventory keys that only the latest edition sets, and the cluster's current edition does not."""
-    # `origins.edition` is the set of keys that got their value from the edition.
     keys = apply_edition(cluster, LATEST).origins.edition - cluster.origins.edition
     # This default does not apply to a Marathon that the operator has installed.
     if _has_own_marathon(cluster, facts):

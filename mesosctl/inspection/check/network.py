@@ -1,12 +1,9 @@
 """Checks how a host is connected to other hosts, for `mesosctl check`: time, DNS names, ports and package sources.
 
-Each check gets a `HostView`. `view.host` has one host's settings, and `view.facts` is what that host has reported about
-itself. `view.facts_by_host` has the facts of all hosts that answered, by name. The check yields results that are OK,
-warnings or errors. No check uses the network, because the hosts have already tried the lookups and connections while
-their facts were gathered.
+Each check gets a `HostView`. The check yields results that are OK, warnings or errors. No check uses the network,
+because the hosts have already tried the lookups and connections while their facts were gathered.
 
-`bootstrap` is the command that installs the cluster. A host counts as installed if mesosctl has enabled any service on
-it. `facts.enabled` lists those services.
+A host counts as installed if mesosctl has enabled any service on it. `facts.enabled` lists those services.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Plans the repairs that `mesosctl check --fix` makes for the problems that the check has found.
 
-A repair is a list of resources. A resource is a desired state on a host, such as an installed package or a running
-service. This module only computes the resources, and the caller applies them. No repair can lose data or stop a
-service.
+A repair is a list of resources. This module only computes the resources, and the caller applies them. No repair can
+lose data or stop a service.
 """
 
 from __future__ import annotations
@@ -29,9 +28,8 @@ STAGE = Stage("repair", "Repairs by check --fix", ())
 def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
     """Return a step that repairs as many of the findings as possible, or None if there is nothing to repair.
 
-    `findings` are the results of `mesosctl check`. `facts` has what each host has reported about itself, by host name.
-    Hosts without facts are not repaired. The returned `Step` wraps a function that returns the resources for a given
-    host.
+    `findings` are the results of `mesosctl check`. Hosts without facts are not repaired. The returned `Step` wraps a
+    function that returns the resources for a given host.
     """
     repairs: dict[str, list[Resource]] = {}
     for finding in findings:

@@ -180,7 +180,6 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
     There are two such cases. All agents may share one credential, instead of each agent having its own. Or a host may
     have been a server in the past, and may therefore know passwords that are still valid.
     """
-    # `cluster.vault` has the cluster's certificates and passwords.
     if not cluster.vault or not cluster.with_role(Role.AGENT):
         return
 
