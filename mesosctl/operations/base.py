@@ -1,13 +1,10 @@
 """The interface of an *operation*, which is one command's change to a cluster, such as `bootstrap` or `remove`.
 
 An operation makes a `Plan`, and later applies that plan. The *runner* (`runner.perform`) drives every operation. The
-runner locks the hosts, gathers what they report about themselves (the *survey*), runs the safety checks, and asks the
-operator to confirm the plan. The operation reaches the cluster through a *context*, which also says which hosts are
-selected.
+runner locks the hosts, gathers their facts, runs the safety checks, and asks the operator to confirm the plan. The
+operation reaches the cluster through a *context*, which also says which hosts are selected.
 
-Most changes consist of *steps*. A step is one stage of an installation, such as `configure`, together with the files,
-packages and services that each host must have after that stage. A *run* applies a list of steps to a set of hosts.
-`StepsOperation` is a ready-made operation that makes a single run.
+Most changes consist of steps. `StepsOperation` is a ready-made operation that makes a single run.
 """
 
 from __future__ import annotations

@@ -1,15 +1,12 @@
 """How an operation reaches its cluster: a `ClusterReader` while it plans, and a `ClusterWriter` while it applies.
 
-An *operation* is one command's change to a cluster. It begins with a *survey*, which connects to the hosts and gathers
-their *facts*: what each host reports about itself. The operation then makes one or more *runs*. A run is one pass over
-the selected hosts, and reuses the survey's facts and connections while they are current. Most runs apply *steps*, and
-each step takes the hosts through one stage of an installation. A *refusal* is a failed safety check, and stops the
-operation.
+An operation begins with a survey, and then makes one or more runs. A run reuses the survey's facts and connections
+while they are current.
 
 A reader has no method that applies steps, rewrites the inventory or records a change. So mypy rejects a plan that tries
 to do any of that. The types cannot see inside a shell script or an HTTP request, however. A plan can run its own script
 on a host, and the clients from `apis` have methods that write. A plan must use these only for reading. Planning may
-also fill caches on the machine that runs mesosctl (the *control machine*).
+also fill caches on the control machine.
 """
 
 from __future__ import annotations
@@ -116,8 +113,8 @@ class ClusterReader:
     def with_inventory(self, text: bytes) -> Self:
         """Return a copy for the cluster that `text` declares. The inventory file is not written.
 
-        `text` is an edited version of the inventory, the YAML file that describes the cluster. The new cluster gets the
-        keys and secrets that this machine has now.
+        `text` is an edited version of the inventory. The new cluster gets the keys and secrets that this machine has
+        now.
         """
         # A command that needs the proxy's password has made sure of it at its start.
         loaded = read_bytes(

@@ -1,7 +1,6 @@
 """The interface through which an operation reports progress to the operator, and asks for confirmation.
 
-Operations never print. They call these methods on `context.events`. A "run" is one pass of an operation over its hosts,
-and consists of stages.
+Operations never print. They call these methods on `context.events`.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 """Runs the safety checks before mesosctl applies steps to hosts.
 
-A safety check refuses a run that would lose data or cannot work. A *run* is one pass over a set of hosts, and each of
-its *steps* sets up or removes some components, such as ZooKeeper. The checks themselves are in `tasks/safety_checks`.
+The checks themselves are in `tasks/safety_checks`.
 
-This module selects the checks for the run's components. It gathers the *facts* that those checks need, which are what
-each host reports about itself. Then it runs the checks, and raises an error if they find problems.
+This module selects the checks for the run's components. It gathers the facts that those checks need. Then it runs the
+checks, and raises an error if they find problems.
 """
 
 from __future__ import annotations
@@ -75,9 +74,9 @@ def check_run(
 
     Raises RefusedError if the checks find a problem, unless the operator has overridden that problem (`accepted`).
 
-    `servers` are the hosts of ZooKeeper, the masters and Marathon that are not part of the run. The checks need the
-    facts of those hosts too. `source` is the bundle of software for hosts without internet, or None. `earlier` is the
-    result of the previous call, and is reused if no input has changed.
+    `servers` has those servers that are not part of the run. The checks need the facts of those hosts too. `source` is
+    the bundle of software for hosts without internet, or None. `earlier` is the result of the previous call, and is
+    reused if no input has changed.
     """
     checks = select_checks(steps, revert=revert)
     run.gather()

@@ -11,8 +11,7 @@ from mesosctl.tasks.record import recall
 def fetch_current_users(context: ClusterReader) -> Users:
     """Return the users that this machine and the servers know, merged into one list.
 
-    The servers are the hosts that run ZooKeeper, a master or Marathon. If none answers, print a warning and return only
-    the users that this machine knows.
+    If no server answers, print a warning and return only the users that this machine knows.
     """
     cluster = context.cluster
     # Only a secured cluster whose Mesos supports them has users.

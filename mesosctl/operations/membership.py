@@ -1,13 +1,11 @@
 """Checks an operation's inventory against the hosts that the cluster is known to have.
 
-The cluster's servers store a *record* of the cluster's hosts, which are called its *members*. The record identifies a
-member by its *entry*: the name or address by which the inventory lists the host. That may differ from `host.address`,
-where the other hosts reach it. A member is *unlisted* if the operator has deleted it from the inventory.
+The hosts in the cluster record are called its *members*. A member is *unlisted* if the operator has deleted it from the
+inventory.
 
-This module finds two mistakes, and returns a *refusal* (a `Problem` that stops the operation) for each. One mistake is
-to delete a host from the inventory while it still matters, for example because it runs tasks. The other is to list one
-machine as two hosts. To find them, the module examines the *facts* that hosts report about themselves, and may contact
-unlisted members too.
+This module finds two mistakes, and returns a refusal for each. One mistake is to delete a host from the inventory while
+it still matters, for example because it runs tasks. The other is to list one machine as two hosts. To find them, the
+module examines the hosts' facts, and may contact unlisted members too.
 """
 
 from __future__ import annotations
@@ -68,7 +66,7 @@ def announce_changes(context: ClusterReader, leaving: Collection[str]) -> None:
     _announce_addresses(context)
     unlisted = members.find_unlisted(context.cluster, context.facts)
     if dropped := [member.name for member in unlisted if member.name not in leaving]:
-        # Only a cluster with `secure: true` has a vault of certificates and passwords, and so can lock a host out.
+        # Only a cluster with `secure: true` has a vault, and so can lock a host out.
         effect = "the cluster will refuse it" if context.cluster.vault else "it will no longer be managed"
         context.events.say(f"The inventory no longer has {host_list(dropped, 60)}; {effect}.")
 

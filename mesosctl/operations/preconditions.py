@@ -1,7 +1,7 @@
-"""The conditions that a cluster must satisfy before an operation (one command's change to the cluster) is planned.
+"""The conditions that a cluster must satisfy before an operation is planned.
 
-A precondition is a function that examines what the hosts have reported about themselves, and raises MesosctlError if
-the cluster does not satisfy the condition. Each public function here either is a precondition or builds one.
+A precondition is a function that examines the hosts' facts, and raises MesosctlError if the cluster does not satisfy
+the condition. Each public function here either is a precondition or builds one.
 """
 
 from __future__ import annotations

@@ -5,9 +5,6 @@ the phase that the hosts are in now, instead of the final phase.
 
 This module may generate keys and download software, so it is called only after the safety checks have passed. Both
 mesosctl's commands and its Ansible roles call it.
-
-A "run" is one pass over some or all hosts. "Facts" are what a host has reported about itself. A "component" is one part
-of the installation, such as `zookeeper` or `ssh_keys`.
 """
 
 from __future__ import annotations
@@ -33,7 +30,7 @@ def prepare_cluster_for_run(
     """Return the cluster with the keys and the software that are needed to install these components.
 
     `survey` has the cluster and the facts that have passed the safety checks. `survey.facts` covers the hosts of the
-    run. `survey.all_facts` also covers the other hosts that run ZooKeeper, a master or Marathon.
+    run. `survey.all_facts` also covers the other servers.
 
     If `store` is true, new keys and passwords are saved on this machine before any host gets them, so that an
     interrupted run loses no secret. `store` is false in a dry run.
@@ -49,7 +46,6 @@ def prepare_cluster_for_run(
 
         tarball.ensure_pinned(cluster, survey.facts)  # Downloads ZooKeeper, if a host needs the tarball.
 
-    # `cluster.vault` holds the certificates and passwords of a cluster with `secure: true`.
     hosts_get_secrets = writes_configuration and cluster.vault and survey.facts
     if store and hosts_get_secrets:
         vault.store_vault(cluster)

@@ -1,11 +1,8 @@
 """Stores the next revision of the cluster record on the servers, before any other change is made to the hosts.
 
-The servers are the hosts of ZooKeeper and the masters. They keep a record of their cluster, with the list of its hosts
-and the revoked SSH keys. Several operators may run mesosctl from their own machines, and the record tells each operator
-what the others have changed. `tasks/record` computes the record's content.
-
-A "run" is one pass over a set of hosts, and installs "components" such as "zookeeper" or "ssh_keys". The parameter
-`facts` holds what each reachable host has reported about itself, by host name.
+The servers keep a record of their cluster, with the list of its hosts and the revoked SSH keys. Several operators may
+run mesosctl from their own machines, and the record tells each operator what the others have changed. `tasks/record`
+computes the record's content.
 """
 
 from __future__ import annotations
@@ -30,7 +27,7 @@ from mesosctl.tasks import Stage, identity, resources_of
 from mesosctl.tasks.record import cache, revision
 from mesosctl.transport.endpoint import Endpoints
 
-# A stage is a named phase of a run. The writing of the record is reported under this stage.
+# The writing of the record is reported under this stage.
 STAGE = Stage("record", "The cluster's record on its servers", components=())
 _IDENTITY_STAGE = replace(STAGE, components=("identity",))
 STEP = Step(_IDENTITY_STAGE, partial(resources_of, _IDENTITY_STAGE))

@@ -1,7 +1,4 @@
-"""Turns the problems that the safety checks have found into the error that stops an operation.
-
-A "refusal" is a `Problem` that stops an operation. The operator can override some refusals with `--accept ID`.
-"""
+"""Turns the problems that the safety checks have found into the error that stops an operation."""
 
 from __future__ import annotations
 

@@ -180,7 +180,7 @@ def _prepare_context(
     when the plan is applied.
     """
     # The refusals in `waived` never stop this operation, even without --accept. The message of any other refusal tells
-    # the operator to run `command` with --accept. The "vault" holds a secured cluster's certificates and passwords.
+    # the operator to run `command` with --accept.
     return replace(
         context,
         action=operation.action,
@@ -240,9 +240,8 @@ def _survey_hosts(
     """
     cluster = context.cluster
 
-    # Two things are right only for a new cluster: generating its secrets, and giving it the newest set of default
-    # settings (the newest "edition"). Any host could reveal that the cluster already exists, so all hosts are asked
-    # before either decision.
+    # Two things are right only for a new cluster: generating its secrets, and giving it the newest edition. Any host
+    # could reveal that the cluster already exists, so all hosts are asked before either decision.
     creates_secrets = cluster.vault and not authority.has_secrets(cluster)
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
     other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server]

@@ -1,13 +1,7 @@
 """Takes hosts through a list of steps: the safety checks first, and then one stage after another.
 
-A *component* is one part of the stack or one setting of the hosts, such as ZooKeeper or the proxy. A *stage* is a group
-of components that must be in place on all hosts before the next stage begins. `tasks.STAGES` lists the stages, from SSH
-access through packages and configuration files to each service. A *step* pairs a stage with a pure function that
-returns a host's *resources*: the files, packages and services that the host must have.
-
-A *run* (`engine/run.py`) holds the connections to a set of hosts, and their *facts*: what each host has reported about
-itself. `ClusterWriter.apply_steps` and `ClusterReader.dry_run_steps` both open a run and call `run_steps`. They differ
-only in `Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
+`ClusterWriter.apply_steps` and `ClusterReader.dry_run_steps` both open a run and call `run_steps`. They differ only in
+`Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
 """
 
 from __future__ import annotations
@@ -111,9 +105,8 @@ def check_and_prepare(
     accepted. `runner.py` calls this function for the whole plan before asking the operator, and `run_steps` calls it
     again.
 
-    A safety check is a function of the cluster and the hosts' facts that returns a `Problem` for each danger. To add a
-    check, add a `SafetyCheck` to the table `CHECKS` in `tasks/safety_checks/__init__.py`, and list the stages that it
-    protects. The check then guards every command and every Ansible role that applies one of those stages.
+    To add a check, add a `SafetyCheck` to the table `CHECKS` in `tasks/safety_checks/__init__.py`, and list the stages
+    that it protects. The check then guards every command and every Ansible role that applies one of those stages.
     """
     survey = inputs.survey
     components = _list_installed_components(steps, mode)
@@ -122,8 +115,7 @@ def check_and_prepare(
     if components:
         _fetch_tarballs(run.cluster, inputs.bundle, download=mode.write or not inputs.defers_downloads)
 
-        # "Servers" are the hosts of ZooKeeper, the masters and Marathon. A change to one server can endanger the
-        # others, so the checks also see the servers outside --limit.
+        # A change to one server can endanger the others, so the checks also see the servers outside --limit.
         outside_run = survey.facts.keys() - run.report.hosts
         other_servers = [host for host in run.cluster.hosts if host.is_server and host.name in outside_run]
 
@@ -154,8 +146,8 @@ def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: 
     A step begins when all hosts have finished the previous step. A host that fails takes no further step, and the other
     hosts continue. `cluster` is the run's cluster plus the keys and software for these steps.
     """
-    # `run.mask` hides secrets in diffs and messages. If the cluster has got new SSH keys or a new vault (its
-    # certificates and passwords), the mask must hide those too.
+    # `run.mask` hides secrets in diffs and messages. If the cluster has got new SSH keys or a new vault, the mask must
+    # hide those too.
     if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
         run.mask = Mask(cluster)
 

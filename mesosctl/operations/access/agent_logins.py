@@ -6,8 +6,6 @@ removed.
 Older versions of mesosctl gave all agents one shared credential. A master that such a version has installed reads no
 logins file, and `shared_login.accepts_per_agent_credentials` is false for that master. At the end of an upgrade from
 such a version, the file is updated once more, so that the masters stop accepting the shared credential.
-
-`facts` is what a host has reported about itself. `context.facts` has an entry for each host that was reached.
 """
 
 from __future__ import annotations
@@ -102,8 +100,8 @@ def find_revoked_secrets(cluster: Cluster, host: Host) -> RevokedSecrets | None:
 
     Returns None if the cluster is not secured, or if the host has no certificate.
     """
-    # The vault holds the cluster's certificates and passwords. `vault.was_never_server` is true for a host that has
-    # only ever been an agent. Such a host was given no secrets except its own.
+    # `vault.was_never_server` is true for a host that has only ever been an agent. Such a host was given no secrets
+    # except its own.
     vault = cluster.vault
     if not (vault and vault.find_certificate(host.name)):
         return None

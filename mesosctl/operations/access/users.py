@@ -37,7 +37,7 @@ MIN_PASSWORD_LENGTH = 12
 
 
 def _make_login_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the logins files that a host must have. `facts` is what the host has reported about itself.
+    """Return the logins files that a host must have.
 
     The result is empty if Mesos and Marathon are not installed on the host yet. `bootstrap` will add the files later.
     """

@@ -7,8 +7,7 @@ would end the agent's tasks, `mesosctl drain` must first have moved the tasks to
 If no master answers, nothing is refused, because the command may be about to repair the masters. That is safe, because
 other checks need no master, and have already refused changes that would lose tasks or volumes.
 
-`facts` are what a host has reported about itself, such as the flags that its agent has now. The inventory determines
-the agent's new flags.
+The inventory determines the agent's new flags.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The events that an operation on apps emits while it is applied, and the reports that it returns.
 
-Operations print nothing themselves. The CLI turns these events into progress output. A "release" is the deployment of
-changed apps and pods, which is rolled back if it fails.
+Operations print nothing themselves. The CLI turns these events into progress output.
 """
 
 from __future__ import annotations

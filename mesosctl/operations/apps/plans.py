@@ -1,7 +1,7 @@
 """The parts that the plans of all operations on apps, pods and groups have in common.
 
-A plan lists a `SpecChange` for each app or pod. A "spec" is the JSON definition of an app or a pod. The plan also
-carries a `Verdict`, which is the result of Marathon's dry run of the change.
+A plan lists a `SpecChange` for each app or pod. The plan also carries a `Verdict`, which is the result of Marathon's
+dry run of the change.
 """
 
 from __future__ import annotations

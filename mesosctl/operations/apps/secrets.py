@@ -1,8 +1,7 @@
 """Implements the `mesosctl secret` commands that set, roll back and remove a secret.
 
-A secret is a value that Marathon stores and passes to the apps that refer to it by name. Each operation has a `plan`,
-which only reads, and an `apply`. `plan` already raises the errors that Marathon would raise, so that a dry run reports
-them too.
+Each operation has a `plan`, which only reads, and an `apply`. `plan` already raises the errors that Marathon would
+raise, so that a dry run reports them too.
 """
 
 from __future__ import annotations

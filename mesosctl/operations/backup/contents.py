@@ -1,7 +1,7 @@
 """Defines what a backup file contains, and converts the contents to and from bytes.
 
 `mesosctl backup` writes such a file. `mesosctl state export` writes the same format, but leaves out the cluster's data.
-An export thus has only the files of the "control machine", the machine on which mesosctl runs.
+An export thus has only the files of the control machine.
 
 `Contents` is stored as compressed MessagePack, which `sealed.py` encrypts. After the contents, the file has a separate
 stream for the data of each persistent volume.

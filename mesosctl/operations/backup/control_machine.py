@@ -1,9 +1,8 @@
 """Exports and imports the files about a cluster that mesosctl keeps on the machine where it runs.
 
 These files are the inventory, the files that the inventory refers to, and the cluster's "state folder"
-(`ClusterState`). The state folder holds SSH keys, known hosts, users and the audit log. It also holds the "vault", with
-the cluster's certificates and passwords. And it holds a copy of the "record", the description of the cluster that is
-stored on the cluster's own servers.
+(`ClusterState`). The state folder holds SSH keys, known hosts, users and the audit log. It also holds the vault, and a
+copy of the cluster record.
 
 An "export" is a backup, or a file from `mesosctl state export`. Both contain all these files. `collect` reads the files
 for an export. `plan_import` compares an export with this machine by content, and yields the files that are missing,

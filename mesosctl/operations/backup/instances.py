@@ -1,9 +1,8 @@
 """Adapts the Marathon instances in a backup to the cluster's present state, before a restore writes the instances.
 
-An instance is one copy of an app or pod, stored as a JSON record in Marathon's state. Its `goal` is "Running",
-"Stopped" or "Decommissioned" (being deleted). Since the backup was made, an instance's persistent volumes may have
-moved or been lost. Lost volumes must be created again and "filled" with the data from the backup, before any task
-starts on them.
+An instance's `goal` is "Running", "Stopped" or "Decommissioned" (being deleted). Since the backup was made, an
+instance's persistent volumes may have moved or been lost. Lost volumes must be created again and "filled" with the data
+from the backup, before any task starts on them.
 
 An instance that needs filling is therefore written with a "hold": Marathon creates its volumes, but starts no task
 until the restore releases the hold. The hold's `reason` is a text that identifies the backup, so an interrupted restore

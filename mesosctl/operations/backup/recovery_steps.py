@@ -1,7 +1,7 @@
 """Helpers that stop and start the cluster's services during `mesosctl restore` and the `recover` commands.
 
-A `Step` is a unit of work that is applied to hosts. In other operations, a failure on any host is an error. Here, a
-failure on a host that runs only an agent is tolerated, because a recovery must work while some agents are unreachable.
+In other operations, a failure on any host is an error. Here, a failure on a host that runs only an agent is tolerated,
+because a recovery must work while some agents are unreachable.
 """
 
 from __future__ import annotations

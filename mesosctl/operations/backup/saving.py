@@ -117,7 +117,7 @@ def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
     the apps' secrets. The backup then includes their latest state. Raises RefusedError if a restore is unfinished, or
     if ZooKeeper has lost its data.
     """
-    # To log in to a secured cluster, this machine needs the "vault" with the certificates and passwords.
+    # To log in to a secured cluster, this machine needs the vault.
     require_vault(context.cluster)
     with znodes.open_zookeeper(context.cluster) as zookeeper:
         data = trees.read_all(zookeeper, context.cluster)

@@ -4,8 +4,7 @@
 instance, that is, keep the instance stopped, while its volumes are read. If some instances cannot be saved, the backup
 is "partial". During a restore, Marathon holds the instances again, while `SavedData` "fills" their new volumes.
 
-`Resident` is Marathon's description of an instance with persistent volumes. An `OwnedVolume` is a volume as Marathon's
-state lists it, and a `StoredVolume` is a volume as its agent reports it.
+An `OwnedVolume` is a volume as Marathon's state lists it, and a `StoredVolume` is a volume as its agent reports it.
 """
 
 from __future__ import annotations

@@ -1,16 +1,13 @@
 """Installs software from an offline bundle on hosts that cannot reach any package source.
 
-A bundle is an archive of OS packages, tarballs and Docker images (see `mesosctl.distribution.offline`). Each file in
-the archive is a "member". The bundle has packages for one or more "systems", each an operating system with an
-architecture.
+Each file in the bundle is a "member". The bundle has packages for one or more "systems", each an operating system with
+an architecture.
 
 `BundleSource` first asks each host which packages and images it needs (the "survey"). The needed members are uploaded,
 and temporarily become the only package source of apt or dnf. The host's own sources are not changed. Afterwards the
 uploaded files are deleted.
 
-A `Run` is a set of connected hosts, with the `Facts` that each host has reported about itself. A `Step` is a unit of
-work in a run, and returns the "resources" that a host must have: packages, files and commands. The resources `Command`
-and `Delivery` have two shell scripts. The host runs `apply` if `check` fails.
+The resources `Command` and `Delivery` have two shell scripts. The host runs `apply` if `check` fails.
 """
 
 from __future__ import annotations

@@ -5,8 +5,7 @@ apps whose instances were all ready. `await_working` then polls Marathon until t
 recovered when it has as many ready instances as before, and the ingress (the cluster's load balancer) serves the same
 URLs. If somebody changes or scales an app in the meantime, that app is no longer checked.
 
-A "refusal" is a failed safety check. `context.accepted` has the refusals that the operator has overridden with
-`--accept`.
+`context.accepted` has the refusals that the operator has overridden with `--accept`.
 """
 
 from __future__ import annotations

@@ -5,9 +5,8 @@ with what they will provide afterwards: secrets, DNS names, agents, and the ingr
 is taken away is a `Withdrawal`. `find_losses` then pairs each withdrawal with its "dependents": the apps, pods and jobs
 that use the thing.
 
-The present state comes from the "facts" that each host has reported about itself. The future state comes from an
-`Impact`, in which the operation describes its own effects. If the operation reconfigures hosts,
-`impact.desired_cluster` is the new configuration of the cluster.
+The present state comes from the hosts' facts. The future state comes from an `Impact`, in which the operation describes
+its own effects. If the operation reconfigures hosts, `impact.desired_cluster` is the new configuration of the cluster.
 
 Running tasks and persistent volumes are not covered here. An operation that destroys them lists the affected apps
 itself, in `Impact.interrupted`.

@@ -25,8 +25,7 @@ def restart_and_wait(
 ) -> HostFailure | None:
     """Call `restart`, and wait until the host's Docker apps have as many ready instances as before.
 
-    `marathon_hosts` are the hosts that may be asked for the list of apps. `run` holds the SSH connections and what each
-    host has reported about itself.
+    `marathon_hosts` are the hosts that may be asked for the list of apps.
 
     Returns None on success, and a failure if the apps do not recover in time. If Marathon does not answer at the start,
     Docker is not restarted, and a failure is returned too.

@@ -472,7 +472,6 @@ def require_ip_address(host: Host) -> str:
     Raises UsageError if the inventory lists the host by a name that none of the hosts can resolve.
     """
     if not is_address(host.ip):
-        # `entry` is the name or address under which the inventory lists the host.
         fix = f"give it its `address` in {'host_settings' if host.name == host.entry else 'the inventory'} first"
         raise UsageError(f"no host can resolve {host.entry}", fix=fix)
     return host.ip

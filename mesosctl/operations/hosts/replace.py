@@ -76,7 +76,7 @@ class Replace(Operation[Succession, Outcome]):
         # The new host can be contacted now only if its SSH host key is trusted already.
         untrusted_keys = _scan_unknown_keys(context_with_new_host.cluster, new)
         if not untrusted_keys:
-            # Ask the new host for its facts (what it reports about itself), and take its missing addresses from them.
+            # Ask the new host for its facts, and take its missing addresses from them.
             context_with_new_host.survey_hosts([new, *self._select_resolving_servers(context_with_new_host)])
             context_with_new_host = context_with_new_host.with_resolved_cluster()
         joining_dry_run = remove.dry_run_inventory(context_with_new_host)
@@ -151,8 +151,7 @@ class Replace(Operation[Succession, Outcome]):
     def _select_resolving_servers(self, joined: ClusterReader) -> list[Host]:
         """Return the servers that must be contacted again, to report the IP address of the new host's name.
 
-        A server is a host that runs ZooKeeper, a master or Marathon. `joined` is the context with the new host. The
-        list is empty if the new host was given by its IP address.
+        `joined` is the context with the new host. The list is empty if the new host was given by its IP address.
         """
         if is_address(self._new.address):
             return []

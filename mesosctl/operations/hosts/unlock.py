@@ -43,8 +43,8 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     """
 
     action = "unlock"
-    # The machine that left the locks may have been the only one with the cluster's current certificates and passwords
-    # (the "vault"). So unlocking must work without the vault, and skips the two safety checks that require it.
+    # The machine that left the locks may have been the only one with the cluster's current vault. So unlocking must
+    # work without the vault, and skips the two safety checks that require it.
     works_without_vault = True
     waived_checks = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 

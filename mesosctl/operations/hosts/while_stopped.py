@@ -1,8 +1,7 @@
 """Composes the warnings that `mesosctl stop-cluster` prints before it asks for confirmation.
 
 An "outage" is something that stops working at once. A "deadline" is a time by which the services must be back, because
-running tasks are killed after that time. Throughout, `stopping` has the hosts whose services will be stopped, and
-`facts` has what each host has reported about itself.
+running tasks are killed after that time. Throughout, `stopping` has the hosts whose services will be stopped.
 """
 
 from __future__ import annotations

@@ -108,11 +108,7 @@ def _note_unfinished_change(run: ApplyingRun, host: str, reached: Cluster) -> No
 
 
 class _Reconfiguration:
-    """Reconfigures ZooKeeper servers by adding stages to a run. `title` becomes part of the stages' names.
-
-    A "run" is one pass of mesosctl over the hosts, and each of its stages applies "resources" to hosts. A resource is a
-    desired state, such as a file's content or a running service.
-    """
+    """Reconfigures ZooKeeper servers by adding stages to a run. `title` becomes part of the stages' names."""
 
     def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
         self._run = run

@@ -92,8 +92,8 @@ def parse_answer(answer: PrintedValues) -> PackageFacts:
 def allow_predicted_removals(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
     """Return the resources, with permission to remove the packages whose removal was predicted.
 
-    A resource is a desired state on a host, such as a set of installed `Packages`. The permission is safe to give here,
-    because a safety check stops the run earlier unless the operator has accepted these removals.
+    The permission is safe to give here, because a safety check stops the run earlier unless the operator has accepted
+    these removals.
     """
     removed = facts.packages.removed if Extra.PACKAGES.is_in(facts) else ()
     if not removed:

@@ -58,8 +58,8 @@ def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = F
 def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
     """Return the cluster with the secret keys from this machine and from the cluster's servers.
 
-    Servers are the hosts with ZooKeeper, a master or Marathon. `facts` has the keys that each host has reported. Keys
-    from other hosts are ignored, because an attacker who controls an agent must not be able to add a key.
+    `facts` has the keys that each host has reported. Keys from other hosts are ignored, because an attacker who
+    controls an agent must not be able to add a key.
 
     With `store`, all keys are saved on this machine, so that a copy exists before the keys on any host are changed.
     With `create`, a first key is generated if there is none. Raises MesosctlError.

@@ -1,9 +1,5 @@
 """Builds the steps that start, restart and stop the cluster's services.
 
-mesosctl sets up hosts in stages. A `Step` pairs a stage with a function that returns each host's resources for that
-stage. A resource is a desired state, such as a running service or a file's content. The resource `Command` has two
-shell scripts: `apply` runs if `check` fails. `facts` is what a host has reported about itself.
-
 `start-cluster`, `restart`, `stop-cluster` and other operations apply these steps.
 """
 

@@ -107,6 +107,5 @@ def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStat
 
 def _count_leaderships(status: HostStatus | None) -> int:
     """Return how many of the host's services are the leader of their kind."""
-    # `standings` has what each service on the host reports about itself, including whether it is the leader.
     standings = status.standings.values() if status else ()
     return sum(standing.state.leads for standing in standings)

@@ -7,9 +7,6 @@ without the lost hosts. The survivor with the newest data starts first, so that 
 
 The inventory is written last. Until then the inventory still lists the lost hosts, so any operator can run the same
 command again to continue an interrupted recovery.
-
-The work on the hosts is divided into `Step`s. Each step has a function that returns a host's "resources", which are
-desired states such as a file or a running service. `facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations

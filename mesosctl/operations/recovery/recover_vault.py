@@ -1,8 +1,7 @@
 """`mesosctl recover secrets`: makes a secured cluster manageable again after the control machine's state was lost.
 
-The control machine, where mesosctl runs, keeps the cluster's certificates and passwords in its "vault". A "generation"
-is one certificate authority (CA) with one set of passwords. A "rotation" replaces one generation by the next, without
-an outage.
+A "generation" is one certificate authority (CA) with one set of passwords. A "rotation" replaces one generation by the
+next, without an outage.
 
 The hosts have all passwords and their own certificates, but not the CA's private key. So the old vault cannot be fully
 rebuilt, and a new CA is needed. This module reads the old generation from the hosts and adds a new generation, as if a

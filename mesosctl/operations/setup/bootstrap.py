@@ -1,9 +1,9 @@
 """`mesosctl bootstrap`: brings the selected hosts to the state that the inventory declares.
 
 The command (`cli/setup/bootstrap.py`) reads the inventory, has the operator confirm unknown host keys, and passes a
-`Bootstrap` to `runner.perform`. The runner locks the hosts and gathers their "facts", which are what each host reports
-about itself. It then calls the methods `plan`, `check` and `preview`, asks the operator "Make these changes?", and
-calls `apply`. `mesosctl plan` is the same operation as a dry run: it ends after the preview.
+`Bootstrap` to `runner.perform`. The runner locks the hosts and gathers their facts. It then calls the methods `plan`,
+`check` and `preview`, asks the operator "Make these changes?", and calls `apply`. `mesosctl plan` is the same operation
+as a dry run: it ends after the preview.
 
 The work is divided into stages, such as `packages` and `configure`. The option `--limit` selects hosts or stages.
 
@@ -222,9 +222,8 @@ def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
 def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
     """Refuse a run with `--limit` that raises the cluster's edition while some hosts still need an upgrade.
 
-    An edition is a numbered set of default values for the inventory. The limited run would switch the cluster to the
-    new defaults, and leave the upgrade for later. If that upgrade were then rolled back, the old software would be left
-    with the new defaults.
+    The limited run would switch the cluster to the new defaults, and leave the upgrade for later. If that upgrade were
+    then rolled back, the old software would be left with the new defaults.
     """
     is_limited = not context.selects_all_hosts or context.limit.stages is not None
     refusals = edition.check_before_upgrade(context.cluster, context.facts)

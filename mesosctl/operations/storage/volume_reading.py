@@ -3,8 +3,6 @@
 For consistent data, the instance must not run while its volumes are read. If the host's disk has room, the volumes are
 first copied on that disk (`local_copy.py`), and the instance starts again before the slow download. Otherwise the
 instance stays stopped for the whole transfer.
-
-A `Resident` is an instance with persistent volumes. It is "suspended" if it was stopped by scaling its app down.
 """
 
 from __future__ import annotations

@@ -6,8 +6,7 @@ have persistent volumes, and calls each a `Resident`. A resident's `site` has th
 During a move to another agent, a resident also has a `spare` site with unused volumes. At first the spare site is the
 new copy. Once the instance has switched to the copy, the spare site is the original.
 
-A *hold* tells Marathon to keep an instance stopped, and states a reason. A *suspended* instance was stopped by scaling
-its app down.
+A *hold* tells Marathon to keep an instance stopped, and states a reason.
 """
 
 from __future__ import annotations

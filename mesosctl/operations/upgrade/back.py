@@ -200,7 +200,7 @@ def _warn_of_lost_settings(cluster: Cluster, missing_features: Collection[str]) 
 def _warn_of_reverted_credentials(principals: Collection[str]) -> Iterator[str]:
     """Yield a warning that the rollback reverts the credentials of these principals.
 
-    A principal is an account in Mesos. `principals` has the accounts whose credentials have changed since the upgrade.
+    `principals` has the accounts whose credentials have changed since the upgrade.
     """
     # In older releases, all agents shared the principal `AGENT`. The upgrade itself removes that principal from the
     # masters' credentials. The operator has not made that change, so there is no warning about it.

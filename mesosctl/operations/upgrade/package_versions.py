@@ -2,9 +2,6 @@
 
 `mesosctl bootstrap` never changes the version of an installed package. Only an upgrade or a rollback changes versions.
 On each host, a package is changed right before the restart of the first service that uses the package.
-
-A `Run` holds the connections to the hosts, and the `Facts` that each host has reported about itself. A `Resource`
-describes a desired state on a host, such as an installed package.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Builds the steps of upgrades and rollbacks, checks whether they are possible, and picks the hosts that go first.
 
-A *step* consists of a stage, such as "masters", and a function. The function returns the resources (files, packages,
-services) that a host must have in that stage.
-
 An upgrade runs the steps of `mesosctl bootstrap` for ZooKeeper, Mesos and Marathon. Before those steps, each host keeps
 a copy of the files that will change. A few hosts, the *canaries*, are upgraded first as a test.
 
@@ -380,7 +377,7 @@ def gather_former_version(run: Run) -> Former:
     """Ask the hosts of a run what they have kept of their previous version, and combine their answers.
 
     Each host runs `rollback.sh`, which prints lines with a key and a value. `answer.all(KEY)` returns all values of a
-    key, and `answer.first(KEY)` returns the first value. "Bundled" refers to mesosctl's own implementation of Mesos.
+    key, and `answer.first(KEY)` returns the first value.
     """
     run.gather()
     program = render_script(

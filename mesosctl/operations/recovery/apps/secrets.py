@@ -1,7 +1,6 @@
 """Compares the cluster's secrets with a backup's, and sets the missing secrets, for `mesosctl restore --app`.
 
-A secret is a value that Marathon stores for apps, encrypted, in ZooKeeper. Only the secrets that the restored apps use
-are examined. A secret that exists in the cluster is never overwritten.
+Only the secrets that the restored apps use are examined. A secret that exists in the cluster is never overwritten.
 """
 
 from __future__ import annotations
