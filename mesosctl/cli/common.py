@@ -1,8 +1,7 @@
 """The click options that several mesosctl commands share, as decorators, and two small helpers for commands.
 
 Some decorators combine several options into one argument of the command. `inventory_option` passes the path of the
-inventory, the YAML file that declares the cluster. `run_options` passes a `RunOptions`, for the commands that work on
-hosts over SSH.
+inventory. `run_options` passes a `RunOptions`, for the commands that work on hosts over SSH.
 """
 
 from __future__ import annotations

@@ -8,8 +8,6 @@ A command such as `bootstrap` (`setup/bootstrap.py`) does three things:
 3. It passes both to `Session.perform`, and returns the exit code. `perform` calls the runner (`operations/runner.py`),
    which locks the hosts, gathers their facts, plans, checks, asks and applies.
 
-An operation consists of one or more *runs*. A run is one pass over a set of hosts, and produces a report.
-
 Operations never print or ask by themselves. They call the methods of `Events`, and the session implements those methods
 with the terminal. A command that only reads has no operation, and uses `Session.run` or `Session.status`.
 

@@ -1,7 +1,7 @@
 """Connects this process's standard streams, or its terminal, to a command that runs inside a task's container.
 
-`mesosctl app exec` uses this module. A *session* (`clients/task_session.py`) is the connection to the remote command.
-This module sends input, window sizes and Ctrl-C to the session, and prints the command's output.
+`mesosctl app exec` uses this module. It sends input, window sizes and Ctrl-C to the session
+(`clients/task_session.py`), and prints the command's output.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The commands `mesosctl state export` and `state import`, which move a cluster's local files to another machine.
 
-The machine that runs mesosctl (the control machine) keeps the inventory, keys, certificates and known hosts of a
-cluster. An export packs these into one encrypted file. The work is done in `operations/backup/`; this module parses the
-options and prints the results.
+The control machine keeps the inventory, keys, certificates and known hosts of a cluster. An export packs these into one
+encrypted file. The work is done in `operations/backup/`; this module parses the options and prints the results.
 """
 
 from __future__ import annotations

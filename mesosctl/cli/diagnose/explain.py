@@ -1,8 +1,8 @@
 """The command `mesosctl explain`, which prints what a field, an inventory key or the id of a problem means.
 
-Every problem that mesosctl reports has a stable id, such as `agent-removed`. A refusal is a problem that stops a
-command before it changes anything. The explanations come from the catalogue in `mesosctl/problems/`, which has a
-`Declaration` for each problem. `mesosctl.inspection.field_lookup` finds fields and keys.
+Every problem that mesosctl reports has a stable id, such as `agent-removed`. The explanations come from the catalogue
+in `mesosctl/problems/`, which has a `Declaration` for each problem. `mesosctl.inspection.field_lookup` finds fields and
+keys.
 """
 
 from __future__ import annotations

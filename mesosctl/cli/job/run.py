@@ -1,7 +1,6 @@
 """The commands `mesosctl job run`, `job stop` and `job logs`, which start and stop a job, and print its output.
 
-A job is a command or an image that runs until it exits. Each execution of a job is a *run*. `job run` either starts a
-stored job, or creates a temporary job from `--cmd`, `--image` and `--app`.
+`job run` either starts a stored job, or creates a temporary job from `--cmd`, `--image` and `--app`.
 
 These commands never ask for confirmation, but `ignored_yes_option` lets a script pass `--yes` anyway.
 """

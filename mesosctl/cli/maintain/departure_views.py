@@ -91,8 +91,8 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Update, outcome: Outcome) -> None:
-        # Only a secured cluster has a `vault`, which holds its certificates and passwords. `exposed_to` lists former
-        # hosts that have seen some of the current passwords. If this host is listed, those passwords should be rotated.
+        # `exposed_to` lists former hosts that have seen some of the current passwords. If this host is listed, those
+        # passwords should be rotated.
         vault = self.cluster.vault
         needs_rotation = vault is not None and self.host in vault.exposed_to
         echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}")

@@ -1,7 +1,6 @@
 """Prints the output of `mesosctl job run`, `job stop`, `job logs`, `job list`, `job show` and `job history`.
 
-A job is a command that Marathon runs once or on a schedule, and each execution of it is a "run". The functions that end
-in `_document` build the data for `--output json` or `yaml`.
+The functions that end in `_document` build the data for `--output json` or `yaml`.
 """
 
 from __future__ import annotations

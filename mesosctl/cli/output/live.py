@@ -1,7 +1,7 @@
 """Draws a command's progress on a terminal, as a live table with a row for each host and a column for each stage.
 
-A stage is a part of the work, such as setting up ZooKeeper. `Board` stores the events that the hosts report.
-`draw_live` keeps the table on the screen, and `LiveView` renders each frame.
+`Board` stores the events that the hosts report. `draw_live` keeps the table on the screen, and `LiveView` renders each
+frame.
 
 If the cluster has more hosts than the terminal has lines, the table instead counts the hosts in each stage. The hosts
 that have been busy longest are listed below it.

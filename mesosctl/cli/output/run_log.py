@@ -1,9 +1,8 @@
 """Prints a command's progress on the hosts as plain lines, for a pipe or a CI log.
 
-A command works in stages, such as setting up ZooKeeper. In each stage, it applies resources to each host: files,
-packages, services and so on. The threads that work on the hosts report every event to a `ReportListener`, and both
-classes here implement that protocol. `StageLog` is the default, and `VerboseLog` is for `--verbose`. On a terminal, a
-live table is normally shown instead.
+The threads that work on the hosts report every event to a `ReportListener`, and both classes here implement that
+protocol. `StageLog` is the default, and `VerboseLog` is for `--verbose`. On a terminal, a live table is normally shown
+instead.
 """
 
 from __future__ import annotations

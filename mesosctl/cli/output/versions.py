@@ -52,13 +52,11 @@ def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> It
         name: build.release if builds_per_version[build.version] > 1 else build.version
         for name, build in builds.items()
     }
-    # The "bundled runtime" is mesosctl's own implementation of Mesos, as opposed to Apache's.
     if versions and cluster.mesos_kind is MesosKind.BUNDLED:
         yield f"Version of Mesos: bundled runtime {versions_text(versions)} (Mesos 1.x API)"
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
 
-    # `host.standings` has what each of the host's services reports about itself, keyed by role.
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
     zookeeper_versions = {
         name: server.version
@@ -200,7 +198,6 @@ def _format_package_changes(packages: Versions) -> Iterator[str]:
     for name, hosts in changes.items():
         old = {host: package.installed for host, package in hosts.items()}
         new = {host: package.wanted for host, package in hosts.items()}
-        # `PACKAGE` is the name of ZooKeeper's OS package.
         yield _format_change("ZooKeeper" if name == PACKAGE else name, old, new)
 
 

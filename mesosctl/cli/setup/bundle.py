@@ -1,6 +1,5 @@
 """The commands `mesosctl bundle create`, `show` and `verify`.
 
-A bundle is one file with the packages, tarballs and Docker images for installing hosts that have no internet access.
 The package `distribution.offline` builds and reads bundles. This module only parses the options and prints the results.
 """
 

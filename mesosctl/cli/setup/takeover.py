@@ -1,8 +1,8 @@
 """Implements `mesosctl init --from`, which writes the inventory of a cluster that was set up without mesosctl.
 
-The inventory is the YAML file that declares a cluster. There are two steps, both in the package `mesosctl.takeover`.
-The first step "surveys" each host, which means reading the host's configuration over SSH. The second step drafts the
-inventory from the surveys. This module runs the steps, and tells the operator what was found and what to do next.
+There are two steps, both in the package `mesosctl.takeover`. The first step "surveys" each host, which means reading
+the host's configuration over SSH. The second step drafts the inventory from the surveys. This module runs the steps,
+and tells the operator what was found and what to do next.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The commands `mesosctl secret set`, `list`, `rollback` and `remove`.
 
-A secret is a value, such as a password, that Marathon stores encrypted and passes to the tasks of apps. Each command
-that changes a secret creates an operation, which does the work, and a view, which prints. `perform_on_marathon` then
-runs the operation.
+Each command that changes a secret creates an operation, which does the work, and a view, which prints.
+`perform_on_marathon` then runs the operation.
 
 Commands that never ask for confirmation accept and ignore --yes (`ignored_yes_option`), so that a script can pass --yes
 to every command.
