@@ -230,7 +230,7 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
             "`secure: true` creates its own certificates",
             involved=(("secure",),),
             expected="no mesos.tls; or `secure: false`, which also turns off the generated passwords, and your own "
-            "credentials (see `mesosctl explain docs/access.md#move-a-secured-cluster-to-your-own-certificates`)",
+            "credentials (see `mesosctl explain docs/security.md#move-a-secured-cluster-to-your-own-certificates`)",
         )
         return cluster
 

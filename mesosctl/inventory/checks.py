@@ -809,7 +809,7 @@ def _check_operator_password(cluster: DeclaredCluster, reader: SettingsReader) -
             involved=(("marathon", "flags", "http_credentials"),),
             severity=Severity.WARNING,
             expected="marathon.flags.http_credentials too (see `mesosctl explain "
-            "docs/security.md#choose-my-own-admin-password`)",
+            "docs/reference/servers.md#choose-my-own-admin-password`)",
         )
 
 

@@ -1,6 +1,6 @@
 """Two operators, a CI job and a machine with release 0.4.0 take turns with one secured cluster.
 
-The tests run in this order. The job follows the recipe in docs/teams.md.
+The tests run in this order. The job follows the recipe in docs/users.md.
 """
 
 from __future__ import annotations

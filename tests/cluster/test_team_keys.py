@@ -1,4 +1,4 @@
-"""A colleague with an account of his own leaves a secured cluster, by the recipe in docs/teams.md.
+"""A colleague with an account of his own leaves a secured cluster, by the recipe in docs/users.md.
 
 The tests run in this order. Anna logs in as root, Ben as `ops`.
 """
@@ -26,7 +26,7 @@ DOCS = Path(__file__).parents[2] / "docs"
 
 
 def recipe() -> list[str]:
-    section = (DOCS / "teams.md").read_text().partition("## Remove a colleague's access")[2].partition("\n## ")[0]
+    section = (DOCS / "users.md").read_text().partition("## Remove a colleague's access")[2].partition("\n## ")[0]
     commands = re.findall(r"(?m)^mesosctl (.*)", section.partition("```sh\n")[2].partition("```")[0])
     assert commands
     return commands

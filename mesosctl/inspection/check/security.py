@@ -130,7 +130,7 @@ def _check_zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
         if not cluster.can(Capability.CLOSE_ZOOKEEPER_ROOT):
             yield _hardening_gap(
                 f"{message}, unless you have closed it",
-                "see `mesosctl explain docs/security.md#apache-mesos-and-clusterd`",
+                "see `mesosctl explain docs/reference/servers.md#apache-mesos-and-clusterd`",
             )
         elif not cluster.hardening.protect_zookeeper_root:
             yield _hardening_gap(message, _advise_opt_in("protect_zookeeper_root"))
@@ -188,7 +188,7 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         yield _exposed_secret(
             "agents of Apache Mesos share one credential, and store the administrators' passwords in clear text",
             "protect every agent host as well as a master (see `mesosctl explain "
-            "docs/security.md#apache-mesos-and-clusterd`)",
+            "docs/reference/servers.md#apache-mesos-and-clusterd`)",
         )
         return
 

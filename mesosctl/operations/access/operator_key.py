@@ -25,7 +25,7 @@ _METHODS_WITHOUT_OPERATOR_KEY = (LoginMethod.PASSWORD, LoginMethod.CERTIFICATE, 
 """The logins that cannot have used the operator key. A second factor or a control connection may have."""
 _PASSWORD_OUTLIVES_LOGIN = (
     ". Ending that login does not end all access: the cluster's `operator` password on this machine can still run "
-    "tasks as root through Marathon. `mesosctl explain docs/teams.md` has the steps to remove a person"
+    "tasks as root through Marathon. `mesosctl explain docs/users.md` has the steps to remove a person"
 )
 _HOST_LIST_WIDTH = 60
 

@@ -179,7 +179,8 @@ def _require_level_enforcement(cluster: Cluster) -> None:
     if not cluster.can(Capability.USERS):
         raise RefusedError(
             "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
-            fix="use mesos.authentication.credentials with ACLs (see `mesosctl explain docs/users.md`)",
+            fix="use mesos.authentication.credentials with ACLs "
+            "(see `mesosctl explain docs/security.md#give-a-framework-a-credential`)",
         )
     if cluster.secure is not True:
         raise RefusedError(f"{cluster.name} is not secured, so anyone can do anything", fix="run: mesosctl secure")

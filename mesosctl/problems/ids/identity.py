@@ -29,7 +29,7 @@ IDS = (
         advice="Get the current inventory, for example with `git pull`, or add `secure: true` to yours. If this "
         "machine lacks the passwords too, run `mesosctl state import FILE` with a colleague's export. To change "
         "certificates on purpose, see [moving to your own "
-        "certificates](../access.md#move-a-secured-cluster-to-your-own-certificates).",
+        "certificates](../security.md#move-a-secured-cluster-to-your-own-certificates).",
     ),
     declare(
         IdKind.REFUSAL,
@@ -61,7 +61,7 @@ IDS = (
         meaning="A host needs a new certificate, and this machine cannot sign one, because it lacks the private key "
         "of the cluster's certificate authority (CA).",
         advice="Run the command on a machine that has the key, or [copy the key from "
-        "there](../teams.md#share-the-cas-key) "
+        "there](../users.md#share-the-cas-key) "
         "with `mesosctl state export` and `mesosctl state import`. If the key is lost, run `mesosctl recover "
         "secrets`.",
     ),
