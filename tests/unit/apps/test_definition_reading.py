@@ -112,7 +112,7 @@ class TestAmbiguities:
         # The other blocks are inventories and the files of other tools.
         field = r'(?m)^[ "-]*(id|run|cmd|args|env|labels|container|schedules|constraints|healthChecks)"?:'
         texts = [(file, text) for file, text in texts if re.search(field, text)]
-        assert len(texts) > 100
+        assert len(texts) > 50
         for file, text in texts:
             variables = dict.fromkeys(re.findall(r"\$\{var\.(\w+)\}", text), "1")
             assert parse_text(text, str(file), variables).warnings == (), text

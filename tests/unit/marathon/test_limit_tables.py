@@ -251,6 +251,14 @@ These limits apply to single messages on the network, and to single records that
 
 To raise `--zk_max_node_size`, first raise `jute.maxbuffer` on all ZooKeeper servers.
 
+## Definition files
+
+mesosctl reads every `.yaml`, `.yml` and `.json` file below a folder once. It follows links, and skips names that begin
+with a dot. A file may have 16 MiB, 40 levels, 50,000 items in one list or mapping, and two million values, including
+those that aliases stand for.
+
+Where YAML would silently change what you wrote, as in `mem: 0100`, mesosctl exits with 64 and prints the line to write.
+
 ## DNS lookups
 
 The [DNS service](../names.md) on each agent handles at most 2,000 lookups of outside names at once, and waits 15 s for
