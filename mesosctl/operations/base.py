@@ -152,7 +152,7 @@ class Operation(ABC, Generic[P, R]):
     shows_left_out = False
     """Whether to tell the operator about default settings that are skipped because this cluster cannot support them."""
     works_without_vault = False
-    """Whether the operation can run without the "vault", this machine's copy of the current certificates and passwords.
+    """Whether the operation can run without the current vault.
 
     The operator must still agree to go on without the vault. So the operation's command must have the option
     `--accept`, which overrides a safety check.

@@ -80,9 +80,7 @@ class ClusterReader:
     proxy_credentials: ProxyCredentials | None = None
     """The credentials that the operator has given to this command. `cluster` has them in place of the inventory's."""
     works_without_vault: bool = False
-    """Whether the operator may agree to go on without the "vault", a secured cluster's current certificates and
-    passwords.
-    """
+    """Whether the operator may agree to go on without the current vault."""
     makes_ssh_keys: bool = True
     """Whether a run generates the cluster's SSH keys if they are missing.
 
@@ -159,7 +157,7 @@ class ClusterReader:
     def facts(self) -> Mapping[str, Facts]:
         """The facts of the hosts that the survey has reached.
 
-        The survey covers the selected hosts, and also the "servers": the hosts of ZooKeeper, the masters and Marathon.
+        The survey covers the selected hosts, and also the servers.
         """
         return self.survey.facts
 

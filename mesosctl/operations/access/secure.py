@@ -7,9 +7,8 @@ and the servers refuse plain connections. Because the inventory shows the progre
 again.
 
 A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each step.
-The progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`). A CA with its
-passwords is a "generation". During a rotation, `Vault.generations` lists the old and the new generation, and the
-generation in use comes first.
+The progress is stored in the vault (see `security/vault.py`). A CA with its passwords is a "generation". During a
+rotation, `Vault.generations` lists the old and the new generation, and the generation in use comes first.
 """
 
 from __future__ import annotations

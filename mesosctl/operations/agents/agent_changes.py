@@ -2,7 +2,7 @@
 
 Two rules are checked. An agent may not be given fewer resources than its tasks and reservations hold. And if a change
 would end the agent's tasks, `mesosctl drain` must first have moved the tasks to other agents. Each violation becomes a
-"refusal", a `Problem` that stops the command.
+refusal.
 
 If no master answers, nothing is refused, because the command may be about to repair the masters. That is safe, because
 other checks need no master, and have already refused changes that would lose tasks or volumes.

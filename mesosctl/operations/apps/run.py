@@ -120,7 +120,6 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         If an app, pod or group already exists with a different definition, the plan's `refusal` is set. The command
         then stops with that error.
         """
-        # `tree.specs` has the user's apps and pods by id, and `tree.present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions, self.accepted, creates_only=True)
         changes = {
             id: _compare_with_existing(tree.present[id], desired) if id in tree.present else plan_creation(desired)

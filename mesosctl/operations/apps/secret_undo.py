@@ -109,7 +109,6 @@ class SecretUndo:
         secret.
         """
         apps = _list_users_of_previous_value(secret, self.ids)
-        # `up_to_date` lists the apps and pods that run with the current value.
         if others := tuple(id for id in secret.up_to_date if id not in self.ids):
             return SecretRollback(name=secret.name, fate=SecretFate.SHARED, apps=apps, others=others)
 

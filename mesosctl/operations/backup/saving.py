@@ -127,7 +127,7 @@ def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
     # If the cluster has no apps, ZooKeeper may have lost its data. Such a cluster must not be backed up as if it were
     # simply empty.
     if not trees.list_app_versions(data):
-        # Ask the hosts over SSH for their state ("facts"), which shows whether ZooKeeper had data before.
+        # Ask the hosts over SSH for their facts, which show whether ZooKeeper had data before.
         with replace(context, action="backup").open_run() as run:
             run.gather()
         if loss := detect_lost_data(context.cluster, run.facts):

@@ -141,7 +141,6 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
 
     Marathon is not asked, so some of these withdrawals may affect nobody.
     """
-    # `context.limit` has the hosts that are selected for this operation.
     selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     withdrawals = [
         *_find_announced_withdrawals(impact.desired_cluster or context.cluster, impact),

@@ -33,7 +33,7 @@ SOFTWARE = tasks.get_stage("packages")
 def add_package_facts(
     cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE
 ) -> Facts:
-    """Return the facts that a host has reported about itself, with the prediction added as `facts.packages`.
+    """Return a host's facts, with the prediction added as `facts.packages`.
 
     The prediction covers the packages that `stage` installs. `execute` runs a shell program on the host. Raises
     TransportError.

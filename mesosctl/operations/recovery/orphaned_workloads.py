@@ -124,7 +124,7 @@ def gather_workloads(context: ClusterReader) -> Workloads:
         holders = [cluster.host(agent.host) for agent in answers if agent.volumes and cluster.can(Capability.TRASH)]
         holdings = apis.trash().holdings(holders) if holders else []
 
-    # For an agent that does not answer, use the "facts" that were read from its host over SSH. The facts cover the
+    # For an agent that does not answer, use the facts that were read from its host over SSH. The facts cover the
     # agent's work directory, but no other disks.
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
     fully_known = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}

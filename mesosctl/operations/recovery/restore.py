@@ -5,7 +5,7 @@ the services again. It then "fills" persistent volumes, which means that it copi
 its volumes are filled, an instance is "held": Marathon creates the volumes, but starts no task. Running the command
 again resumes an interrupted restore.
 
-Whatever the cluster has and the backup lacks is lost. Each kind of loss causes a "refusal", which stops the restore
+Whatever the cluster has and the backup lacks is lost. Each kind of loss causes a refusal, which stops the restore
 unless the operator overrides it with `--accept ID`.
 
 A backup from mesosctl's own implementation of Mesos can also be restored into a cluster that runs another Mesos. The

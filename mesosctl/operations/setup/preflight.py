@@ -42,7 +42,7 @@ These warnings only announce what `bootstrap` is about to install or change. The
 
 @dataclass(frozen=True, slots=True)
 class Preflight:
-    """The findings of the checks, and the facts that the hosts have reported about themselves."""
+    """The findings of the checks, and the hosts' facts."""
 
     results: Sequence[Problem]
     facts: Mapping[str, Facts]

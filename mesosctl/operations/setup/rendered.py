@@ -1,7 +1,6 @@
 """Computes the files that mesosctl would write on a host, for `mesosctl render`. No host is contacted.
 
-Each component, such as ZooKeeper or Mesos, declares its "resources": the files, packages and services that a host must
-have. This module picks out the files.
+Each component, such as ZooKeeper or Mesos, declares its resources. This module picks out the files.
 
 In some files, mesosctl manages only a block or a single line, and the rest of the file is unknown here. Such a block is
 rendered as the file `PATH.block-NAME`, and such a line as `PATH.setting-KEY`.

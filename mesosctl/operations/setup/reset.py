@@ -1,9 +1,8 @@
 """Implements `mesosctl reset`, which undoes everything that mesosctl changed on the hosts.
 
-A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. Each `Step` has a named
-stage, and a function that returns a host's "resources": files, packages, services and commands. A reset reverts each
-resource. To revert a `Command`, the host runs the command's `revert` script if its `check` script succeeds. The `apply`
-script is never run, so the commands in this module set it to `false`.
+A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. It reverts each resource
+of these steps. To revert a `Command`, the host runs the command's `revert` script if its `check` script succeeds. The
+`apply` script is never run, so the commands in this module set it to `false`.
 
 In that reversed order, the agents first stop their tasks. Then the services stop, their data is deleted if `--data` was
 given, and the software is uninstalled. The operator's SSH key is removed near the end. mesosctl keeps *notes* on each

@@ -93,7 +93,6 @@ def map_packages_to_services(
     resources = tasks.resources_of(software, cluster, host, facts)
     services: dict[str, tuple[str, ...]] = {}
     for item in resources:
-        # `notify` lists the services that are restarted if the resource changes.
         if isinstance(item, Packages) and item.notify:
             for name in item.names:
                 services[name] = item.notify

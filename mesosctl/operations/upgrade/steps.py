@@ -262,7 +262,6 @@ def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -
 
     def rank(host: Host) -> tuple[int, bool, int]:
         status = statuses[host.name]
-        # `standings` has the state that each of the host's services reports, such as leader or follower.
         leads = sum(standing.state is RoleState.LEADER for standing in status.standings.values())
         return len(host.roles & uncovered_roles), bool(status.former_version), -leads
 
@@ -293,7 +292,7 @@ def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> l
     These changes are:
 
     - a ZooKeeper server joins, leaves or moves its data;
-    - the inventory adopts a newer edition, which is a numbered set of defaults for its keys;
+    - the inventory adopts a newer edition;
     - a service is not installed yet;
     - an agent's resources or attributes change.
     """

@@ -6,7 +6,7 @@ exists keeps its definition.
 Copying the backup's data into an app's persistent volumes is called a "refill". Missing apps are always refilled, and
 existing apps only with `--replace-volume`. An agent keeps replaced or destroyed volumes for a while, in its "trash".
 
-If the restore would lose something, a "refusal" stops it, unless the operator overrides the refusal with `--accept`.
+If the restore would lose something, a refusal stops it, unless the operator overrides the refusal with `--accept`.
 """
 
 from __future__ import annotations
