@@ -74,7 +74,6 @@ def scale(
 
 class ScaleView(AppsView[AppsPlan]):
     def show_change(self, plan: AppsPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        # `plan.pending` is true if there is anything to change.
         if dry_run and plan.pending:
             echo(
                 f"{change.id} would be scaled: {change.instances_before} → {change.instances_after} instances",

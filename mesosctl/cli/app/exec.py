@@ -85,7 +85,6 @@ def exec_(
     """
     try:
         target = find_exec_target(connection, id, instance=instance, container=container, agent_user=agent_user)
-        # `target.place` is a text such as `container db of /shop, instance 3f41f5bb on h1`.
         if dry_run:
             return show_would_change(printable(f"run {shlex.join(command) or 'a shell'} in {target.place}"))
         if not quiet:

@@ -80,7 +80,6 @@ def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
         shown = MAX_LINES_PER_VERSION - 1
         lines[shown:] = [f"and {len(lines) - shown} more fields"]
 
-    # `version.change` is a word such as `created` or `restarted`, or "" if the preceding version is no longer stored.
     if not lines or version.change == "rolled-back":
         lines.insert(0, version.change.replace("-", " ") or "oldest stored version")
 

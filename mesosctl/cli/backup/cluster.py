@@ -189,7 +189,6 @@ def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_describe_volume(volume)} on {volume.host}{warning}"
-    # `unsaved` lists instances whose volumes were selected but cannot be saved, for example because a host is down.
     for gap in describe_gaps(plan.contents.unsaved):
         yield click.style(f"not the volumes of {gap}", fg="yellow")
     yield from _describe_omitted_volumes(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])

@@ -137,7 +137,6 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
             yield from _describe_existing_app(app)
         if app.refill:
             yield from _describe_refill(app, app.refill)
-        # `plan.previous` has the current data of the volumes that will be overwritten.
         for previous in plan.previous:
             if previous.volume.app == app.saved.id:
                 yield _describe_previous_data(previous)
@@ -154,7 +153,6 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
             advice = f". {_advise_on_mismatched_secret(secret.name)}" if secret.name in plan.mismatched_secrets else ""
             yield click.style(f"the secret {secret.name} {_SECRET_FATES[secret.state]}{advice}", fg=colour)
 
-    # `plan.endangered` lists volumes in the trash that may be deleted to make room for the restored data.
     yield from map(format_endangered_entry, plan.endangered)
     # `plan.newer_volumes` lists unused volumes of these apps, in the trash or without an instance, that may be newer
     # than the backup.

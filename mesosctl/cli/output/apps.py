@@ -184,7 +184,6 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
                     echo(f"{report.id}: {warning}", escape=True, err=True)
             return
 
-        # `report.reached` is a word for the app's final state, such as "running".
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
         echo(f"✔ {summary}" if is_fine else f"! {summary}", escape=True, colour="green" if is_fine else "yellow")
         for line in (*report.addresses, *format_access(report.access)):

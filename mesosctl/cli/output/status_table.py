@@ -183,7 +183,6 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
         host.host for host in status.hosts if host.failure and host.failure.cause not in CAUSES_SHOWN_AS_DOWN
     }
     for component in COMPONENTS:
-        # `component.probe` has the key under which the component's health is stored, and the title of its line.
         if health := status.healths.get(component.probe.summary_key):
             description = health.describe(failed_hosts)
             component_hosts = {host.name for host in cluster.with_role(component.role)}
@@ -238,7 +237,6 @@ def _format_health(description: Description, failed_hosts: frozenset[str]) -> st
     unresponsive = [name for name in description.missing if name in failed_hosts]
     not_participating = [name for name in description.missing if name not in failed_hosts]
 
-    # `description.verdict` is the component's state in a word or two, such as "healthy" or "no leader".
     parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]
     if not_participating:
         parts.append(f"not participating: {host_list(not_participating, _HOST_LIST_WIDTH)}")

@@ -82,7 +82,6 @@ def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_by
     if volume.trash_keeps(incoming_bytes):
         # `trash_caveat` adds a warning if the disk will be nearly full.
         return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
-    # `room_until_deletion` is how many more bytes fit on the disk before the agent may delete trashed data.
     if incoming_bytes is None and volume.room_until_deletion:
         return (
             f"will go to the trash, unless the new data take more than {format_byte_size(volume.room_until_deletion)}"

@@ -67,7 +67,6 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
         yield f"{url} {will} no longer be served", "red"
     for port in consequences.ports.lost:
         yield f"the service port {port} {will} no longer be served", "red"
-    # `names` are the app's DNS names, and `vips` are the names of its virtual IP addresses.
     for name in (*consequences.names.lost, *consequences.vips.lost):
         yield f"{name} {will} no longer resolve", "red"
     # `action` is the kind of change. Skip the volumes of an app that is destroyed, because the command already lists

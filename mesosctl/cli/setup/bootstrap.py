@@ -165,7 +165,6 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         if failure := outcome.canary_failure:
             echo(f"\n{versions.describe_canary_failure(failure, 'bootstrap')}", wrap=True)
             echo("If the inventory has a change that all hosts must make together, add --no-canary.", wrap=True)
-        # `plan.lost_data` is set if ZooKeeper's servers were reinstalled, and their data must still be restored.
         elif code is ExitCode.OK and (loss := plan.lost_data):
             echo(f"\n{loss.title}. Next: {loss.fix}", wrap=True)
         elif code is ExitCode.OK and outcome.report.count(Status.CHANGED):
@@ -250,7 +249,6 @@ def reset(
     """
     session = Session(inventory, options, stages=STAGE_NAMES)
     cluster = session.cluster.name
-    # `named` is the cluster name that was given with --yes-really.
     if named not in (None, cluster):
         raise RefusedError(f"the cluster of {inventory} is {cluster}, not {named}; nothing was changed")
 
@@ -275,7 +273,6 @@ class ResetView(ReportView[ResetPlan, Outcome]):
     def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
 
-        # `holdings` has the tasks and volumes of each agent.
         lines = list(format_killed_tasks(task for agent in plan.holdings for task in agent.tasks))
         if self.deletes_data:
             lines += format_deleted_volumes(plan.holdings)

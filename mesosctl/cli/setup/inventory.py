@@ -1,4 +1,4 @@
-"""The commands that work on the inventory, the YAML file in which an operator declares a cluster.
+"""The commands that work on the inventory.
 
 `init` writes a new inventory. `validate` checks an inventory, `schema` prints the JSON Schema of inventories (or of
 apps and jobs), and `inventory` converts an inventory for Ansible. Only `init --from` contacts hosts. The docstring of a
@@ -215,7 +215,6 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     from mesosctl.inventory.editions import assume_first_bootstrap
     from mesosctl.inventory.load import read
 
-    # `loaded` has the errors and warnings, and the parsed cluster if there are no errors.
     loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets, warns_if_open=True)
     if loaded.cluster:
         loaded = replace(loaded, cluster=assume_first_bootstrap(loaded.cluster))

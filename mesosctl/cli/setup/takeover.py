@@ -104,7 +104,6 @@ def _show_findings(
     # A remark describes a setting that was found on a host, but that the inventory does not express.
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
-        # `remark_lines` has each distinct remark once, with its hosts.
         for remark in draft.remark_lines:
             echo(f"  - {remark}", err=to_stderr)
 

@@ -100,7 +100,6 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
       mesosctl volume list db
     """
     session = open_host_session(connection, RunOptions(limit=limit), needs_ssh=False)
-    # `holdings` has the live and the trashed volumes of each agent.
     holdings = fetch_volumes(connection, session.limit.hosts, app)
     # A spare is an extra copy of a volume. It is left behind by an unfinished move of the volume to another host.
     spares = find_spares(connection, holdings)
