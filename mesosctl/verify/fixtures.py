@@ -129,7 +129,6 @@ class Fixtures:
         if self._tested_host_name != WHOLE_CLUSTER:
             return self._connect_to(self._cluster.host(self._tested_host_name))
 
-        # Only a secured cluster has a vault, which holds its certificates and passwords.
         fallbacks = (host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)
         for candidate in (node, *fallbacks):
             with suppress(TransportError):

@@ -1,14 +1,13 @@
 """Finds the files on hosts that differ from what mesosctl would write, for `mesosctl verify`.
 
-mesosctl describes a host's desired state as *resources*, such as files, packages and services. `mesosctl plan` compares
-all resources with the hosts in a dry run. This module makes the same dry run, but only for the resources that are
-files. It takes no lock, and writes nothing to a host. It asks for no diffs, so no file's content leaves a host.
+`mesosctl plan` compares all resources with the hosts in a dry run. This module makes the same dry run, but only for the
+resources that are files. It takes no lock, and writes nothing to a host. It asks for no diffs, so no file's content
+leaves a host.
 
 The safety checks of `plan` are skipped. Otherwise a file that someone has edited could make a safety check stop the
 run, and the edit would not be reported.
 
-A "server" is a host that runs ZooKeeper, a master or Marathon. The "runtime" is the implementation of Mesos that is
-bundled with mesosctl. The runtime has the same version number as the mesosctl that installed it.
+The runtime has the same version number as the mesosctl that installed it.
 """
 
 from __future__ import annotations

@@ -5,9 +5,6 @@ start scripts log in from a master to the other hosts as root.
 
 Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
 hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
-
-The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
-file that declares the cluster. `on(node)` returns an object like `host` for any other node.
 """
 
 from __future__ import annotations

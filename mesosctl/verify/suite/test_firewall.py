@@ -2,9 +2,6 @@
 
 Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
 hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
-
-The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
-file that declares the cluster. `on(node)` opens an SSH connection from the machine that runs mesosctl to any node.
 """
 
 from __future__ import annotations

@@ -3,10 +3,6 @@
 Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
 role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
 once for the whole cluster.
-
-The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
-file that declares the cluster. `ask(node, role, path)` sends an HTTP GET to the service with that role on that node.
-The function `ask_all` sends the request to all hosts with the role, and returns the responses by host name.
 """
 
 from __future__ import annotations

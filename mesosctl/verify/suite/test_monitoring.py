@@ -5,9 +5,6 @@ also require a password.
 
 Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
 hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
-
-The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
-file that declares the cluster.
 """
 
 from __future__ import annotations

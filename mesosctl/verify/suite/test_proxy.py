@@ -6,9 +6,6 @@ must connect to the cluster's own hosts directly. The tool name "profile" stands
 
 Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
 hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
-
-The fixture `host` runs commands on the tested host (testinfra). `node` is the entry of that host in the inventory, the
-file that declares the cluster.
 """
 
 from __future__ import annotations
