@@ -120,7 +120,7 @@ class ClusterApis:
         from mesosctl.clients import endpoints
 
         # To verify the servers of a secured cluster, this machine needs the cluster's CA certificate. The certificate
-        # is in the "vault", the local file with the cluster's secrets. Fail early if that file is missing.
+        # is in the vault. Fail early if the vault is missing.
         if not self._ca_file:
             endpoints.require_vault(self.cluster)
         # `dial` opens the connection. `advice` has hints for the messages of connection errors. `renew` is called if

@@ -1,7 +1,6 @@
 """A client of Marathon's jobs API, for the `mesosctl job` commands.
 
-A job is a task that runs to completion, on request or on a schedule. Each execution of a job is a "run". Only the
-Marathon that comes with mesosctl has jobs, and Apache Marathon does not.
+Only the Marathon that comes with mesosctl has jobs, and Apache Marathon does not.
 
 The `embed` arguments name optional parts to include in a response, such as `activeRuns`.
 """

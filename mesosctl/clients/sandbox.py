@@ -1,7 +1,6 @@
 """Reads log files from the sandboxes of Marathon's instances, directly from the Mesos agents.
 
-A *sandbox* is a task's working directory on its agent. The master knows the agent's address, and the agent's `/state`
-has the path of the sandbox.
+The master knows the agent's address, and the agent's `/state` has the path of the sandbox.
 
 Files are read with the operator API's READ_FILE call, which returns the exact bytes. The older `/files/read` returns
 text instead. If a file is not valid UTF-8, the length of that text does not tell how far the file was read.

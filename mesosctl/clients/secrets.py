@@ -1,7 +1,4 @@
-"""A client of Marathon's secrets API. Only the Marathon that comes with mesosctl has this API.
-
-A *secret* is a named value, such as a password, that Marathon stores and passes to the apps that refer to it.
-"""
+"""A client of Marathon's secrets API. Only the Marathon that comes with mesosctl has this API."""
 
 from __future__ import annotations
 

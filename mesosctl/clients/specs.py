@@ -1,8 +1,8 @@
 """Lets mesosctl's commands treat Marathon's apps and pods alike.
 
-A `Spec` is the JSON definition of an app or a pod. Apps and pods keep the same information in different fields, and
-Marathon has separate API calls for them. The first half of this module reads and changes definitions of either kind.
-The functions in the second half take a `MarathonClient`, and make the right call for the kind.
+Apps and pods keep the same information in different fields, and Marathon has separate API calls for them. The first
+half of this module reads and changes definitions of either kind. The functions in the second half take a
+`MarathonClient`, and make the right call for the kind.
 """
 
 from __future__ import annotations
