@@ -1,7 +1,7 @@
 """Builds the definitions of jobs, from the user's files.
 
-A job is a task that Marathon runs to completion, on demand or on a schedule. Job ids use dots, as in `shop.dump`,
-whereas app ids use slashes. `files.read` reads the files, and this module picks out the jobs and normalizes them.
+Job ids use dots, as in `shop.dump`, whereas app ids use slashes. `files.read` reads the files, and this module picks
+out the jobs and normalizes them.
 """
 
 from __future__ import annotations

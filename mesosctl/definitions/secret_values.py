@@ -1,8 +1,8 @@
 """Reads and checks the name and the value that a user gives to `mesosctl secret set`.
 
-A secret is a value that Marathon stores for apps. An editor or a shell may have added something to the value, such as a
-line ending or a byte-order mark. Users cannot read a stored secret back to find such a mistake, so this module must
-notice it. No message quotes any part of the value.
+An editor or a shell may have added something to the value, such as a line ending or a byte-order mark. Users cannot
+read a stored secret back to find such a mistake, so this module must notice it. No message quotes any part of the
+value.
 """
 
 from __future__ import annotations
