@@ -1,8 +1,8 @@
 """The draft of an inventory that `mesosctl init --from` builds from the hosts of a cluster that was set up by hand.
 
-The inventory is the YAML file that describes a cluster to mesosctl. The other modules of this package fill in a
-`Draft`. Besides the inventory's keys, the draft collects two things for the operator. "Remarks" describe configuration
-on the hosts that the inventory cannot express. And `secrets` lists the passwords that the operator must provide.
+The other modules of this package fill in a `Draft`. Besides the inventory's keys, the draft collects two things for the
+operator. "Remarks" describe configuration on the hosts that the inventory cannot express. And `secrets` lists the
+passwords that the operator must provide.
 """
 
 from __future__ import annotations

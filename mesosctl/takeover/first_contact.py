@@ -1,9 +1,8 @@
 """Connects to the hosts of a cluster that has no inventory yet, for `mesosctl init --from`.
 
-The SSH code needs a `Cluster`, which normally comes from an inventory, the YAML file that describes the cluster. So
-this module makes a provisional `Cluster` from the hosts on the command line. It uses that cluster to "survey" the
-hosts, which means reading their services and configuration. A `Run` holds the SSH connections, and its `Report` says
-which hosts have failed.
+The SSH code needs a `Cluster`, which normally comes from an inventory. So this module makes a provisional `Cluster`
+from the hosts on the command line. It uses that cluster to "survey" the hosts, which means reading their services and
+configuration. A `Run` holds the SSH connections, and its `Report` says which hosts have failed.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """Translates the flags of masters, agents and Marathons that were set up by hand into keys of an inventory.
 
-This is part of `mesosctl init --from`. The inventory is the YAML file that describes a cluster to mesosctl, and a
-`Draft` is the inventory that is being built. A `Survey` has the files and processes of one host. An inventory has one
-value of a flag for all hosts, so the most common value is chosen. A host that differs gets a "remark", which is a note
-for the operator.
+This is part of `mesosctl init --from`. An inventory has one value of a flag for all hosts, so the most common value is
+chosen. A host that differs gets a "remark", which is a note for the operator.
 """
 
 from __future__ import annotations

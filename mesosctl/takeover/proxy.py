@@ -1,7 +1,6 @@
 """Derives the inventory's `proxy` section from the configuration files of hosts that were set up by hand.
 
-This is part of `mesosctl init --from`. The inventory is the YAML file that describes a cluster to mesosctl, and a
-`Draft` is the inventory that is being built. A `Survey` has the files of one host.
+This is part of `mesosctl init --from`.
 
 `TOOLS` lists the programs that can use a proxy, such as git or wget. A tool's `Takeover` knows the tool's configuration
 files, and finds the proxy settings in them. The inventory's section `proxy.tools` has a boolean key for each tool,
