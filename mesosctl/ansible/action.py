@@ -1,7 +1,6 @@
 """The Ansible action `mesosctl_chapters`, which installs and configures components on a host.
 
-A component is a piece of software or a setting that mesosctl manages, such as Java or ZooKeeper. The argument
-`chapters` lists components, despite its name.
+The argument `chapters` lists components, despite its name.
 
     - mesosctl_chapters:
         chapters: [java, zookeeper_package, zookeeper]     # the components, in this order
@@ -95,7 +94,6 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result["warnings"] = playbook.warnings
         if arguments["look"]:
             host = task_vars["inventory_hostname"]
-            # `applied.member` is the state of the host's service, such as whether the service is the leader.
             memory.put(f"look at {host}", {"host": host, "member": asdict(applied.member), "pending": bool(changed)})
             return {**result, "changed": False}
 

@@ -1,15 +1,11 @@
 """Applies components to one host, over the connection of an Ansible task.
 
-A *component* is a piece of software or a setting that mesosctl manages, such as ZooKeeper. Each component computes
-*resources*: the files, packages and services that a host must have.
-
 Before the first task of a playbook writes anything, a `Gate` gathers facts from all hosts and runs safety checks on
-those facts. This gathering is called the *survey*. If the checks pass, the gate gives every task the same `Admission`,
-an object that holds the checked cluster.
+those facts. If the checks pass, the gate gives every task the same `Admission`, an object that holds the checked
+cluster.
 
-Some tasks also deliver the cluster *record*, a document that lists the cluster's id and members. Each change to the
-record gets a new revision number. The record is stored on the *servers*, meaning the hosts that run ZooKeeper, a master
-or Marathon. The machine that runs Ansible ("this machine") caches a copy.
+Some tasks also deliver the cluster record. Each change to the record gets a new revision number. The record is stored
+on the servers. The machine that runs Ansible ("this machine") caches a copy.
 
 Names in the code use "login" for an agent's credential.
 """

@@ -1,14 +1,14 @@
 """Runs the safety checks of `mesosctl bootstrap` for an Ansible playbook, once, before any of its tasks writes.
 
 The first task that needs the checks asks the `Gate`. The gate gathers the hosts' facts (the *survey*), and runs the
-checks on those facts. A failed check is a *refusal*, and stops the playbook. If all checks pass, the gate returns an
+checks on those facts. A failed check is a refusal, and stops the playbook. If all checks pass, the gate returns an
 `Admission`, and all later tasks get that same object.
 
 A task cannot know which roles and plays follow it. So the playbook is checked as if it were a complete bootstrap of all
 hosts within Ansible's `--limit`.
 
 The survey also reads the cluster *record*, a document that lists the cluster's id and members. The record is kept by
-the *servers*, which are the hosts of ZooKeeper, the masters and Marathon. The machine that runs Ansible caches a copy.
+the servers. The machine that runs Ansible caches a copy.
 """
 
 from __future__ import annotations
@@ -212,11 +212,10 @@ class Gate:
     def _store_local_state(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         """Save the cluster's secrets, addresses and ids on this machine, before the hosts get them.
 
-        The cluster's name and its *edition* (the version of the default settings that it uses) are saved too. None of
-        this can wait until the hosts have been changed, because Ansible does not tell an action when the playbook ends.
+        The cluster's name and its edition are saved too. None of this can wait until the hosts have been changed,
+        because Ansible does not tell an action when the playbook ends.
         """
-        # `cluster.vault` holds the certificates and passwords of a cluster that uses TLS and authentication. The name
-        # is unrelated to Ansible Vault.
+        # `cluster.vault` is unrelated to Ansible Vault.
         if cluster.vault:
             if not authority.has_secrets(cluster):
                 self.warn(describe_new_secrets(cluster))

@@ -109,7 +109,6 @@ class Login:
         jump = self._arguments.get("proxyjump") or _extract_bastion(self._arguments.get("proxycommand", ""))
         try:
             return "" if jump == "none" else formats.parse_jump(jump)
-        # `Wrong` is the parser's exception for an invalid value.
         except Wrong:
             return ""
 
