@@ -1,7 +1,6 @@
 """The `Lab` class, which runs programs on a lab's hosts and simulates power and network failures.
 
-A lab is a group of throw-away hosts that run as Docker containers on this machine. `lifecycle.py` creates and finds
-labs. A "cut" is a firewall rule that blocks the traffic between two of the hosts.
+`lifecycle.py` creates and finds labs. A "cut" is a firewall rule that blocks the traffic between two of the hosts.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Generates the inventory of a lab, which is a group of throw-away hosts that run as containers on this machine.
-
-The inventory is the YAML file that tells all other mesosctl commands which hosts exist and which roles they have.
-"""
+"""Generates the inventory of a lab."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Reads the facts about this machine that matter for running a lab on it.
 
-A lab is a group of throw-away hosts that run as Docker containers. Before the hosts are started, mesosctl must know
-which networks are already in use, and how many hosts the kernel's limits allow. It must also know which name servers
-and Linux capabilities the hosts can get.
+Before the hosts are started, mesosctl must know which networks are already in use, and how many hosts the kernel's
+limits allow. It must also know which name servers and Linux capabilities the hosts can get.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Builds the image for lab hosts from any Docker image that has apt or dnf, for `mesosctl lab up --from IMAGE`.
 
-A lab is a group of throw-away hosts that run as containers on this machine. The build adds the packages of a minimal
-server to the user's image, from that image's own repositories. The packages that `mesosctl bootstrap` installs are
-deliberately left out, because such a lab exists to test whether bootstrap can find and install them.
+The build adds the packages of a minimal server to the user's image, from that image's own repositories. The packages
+that `mesosctl bootstrap` installs are deliberately left out, because such a lab exists to test whether bootstrap can
+find and install them.
 """
 
 from __future__ import annotations
