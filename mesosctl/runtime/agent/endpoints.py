@@ -1,7 +1,6 @@
 """Assembles the HTTP routes of an agent: the executor API, the operator API, the JSON endpoints and the web UI.
 
-A "view" is the JSON that an endpoint returns. A "permit" says what the caller of a request may see and do. As in Apache
-Mesos, each route is also served with the prefix `/slave(1)`; the HTTP server adds those copies.
+As in Apache Mesos, each route is also served with the prefix `/slave(1)`; the HTTP server adds those copies.
 """
 
 from __future__ import annotations

@@ -9,8 +9,6 @@ The shutdown has four steps. Each delay is counted from the previous step:
 
 The agent keeps its id, its reservations and its volumes. Status updates that are still unacknowledged at the end are
 stored on disk, and sent after the host has booted again. This module is synchronous and does no I/O.
-
-An `Ending` is the reason and the message for a status that the agent creates itself.
 """
 
 from __future__ import annotations

@@ -48,7 +48,6 @@ def state_view(
     time. `make_list(view, executors)` builds each list of executors. The default builds an ordinary list. Pass
     `LazyList` to put that work off until the response is written.
     """
-    # `checkpointed` has the dynamic reservations and persistent volumes, which the agent stores on disk.
     total = apply_checkpointed(agent.info.resources, agent.checkpointed)
     used = _sum_allocated(agent)
     reserved = total.reservations()

@@ -4,8 +4,8 @@ As in Apache Mesos, each route belongs to a realm, such as `readonly` or `schedu
 realms require authentication. Public routes have no realm. The default realm is `readwrite`, so a new route is
 protected. Only administrators may use a route of that realm, unless the module `rights` opens the route to other users.
 
-A "login" is a user account. A `Permit` holds what one caller may do, according to the account's rights and the access
-control lists. Handlers get the caller's permit from `permit_of`, and the caller from `principal_of`.
+A `Permit` holds what one caller may do, according to the account's rights and the access control lists. Handlers get
+the caller's permit from `permit_of`, and the caller from `principal_of`.
 """
 
 from __future__ import annotations
@@ -101,7 +101,6 @@ def find_realm(path: str, program: str) -> Realm | None:
         return None
     if path in _REALM_BY_PATH:
         return _REALM_BY_PATH[path]
-    # `READ_ONLY_ROUTES` lists the routes that only read, whatever the HTTP method.
     return Realm.READ if _remove_legacy_suffix(path) in READ_ONLY_ROUTES else Realm.WRITE
 
 

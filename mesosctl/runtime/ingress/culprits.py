@@ -1,8 +1,7 @@
 """Finds out which certificates and routes make HAProxy refuse the ingress's configuration.
 
-The ingress is the reverse proxy in front of the apps. A "route" is one published port of an app, and has one backend in
-HAProxy. One bad route or certificate must not block all the others. So this module bisects the configuration, and has
-HAProxy check each half. The ingress can then leave out only the bad parts.
+One bad route or certificate must not block all the others. So this module bisects the configuration, and has HAProxy
+check each half. The ingress can then leave out only the bad parts.
 """
 
 from __future__ import annotations

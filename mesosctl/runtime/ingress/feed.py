@@ -1,7 +1,6 @@
 """Gets the routes that the ingress must serve, by long-polling `/v2/ingress` on any of Marathon's hosts.
 
-The ingress is the HAProxy in front of Marathon's apps. A "route" is one published port of an app, and its "upstreams"
-are the app's tasks. `route_key` identifies a route as "app:port index".
+`route_key` identifies a route as "app:port index".
 
 Each response has a digest of the routes. The next request sends the digest back, and Marathon delays its response until
 the routes have changed.

@@ -1,7 +1,6 @@
 """Tests what the ingress's HAProxy is serving, and turns the results into reports for Marathon and `mesosctl status`.
 
-A "route" is one published port of an app, and its "upstreams" are the app's tasks. The `ProxyPlan` describes what
-HAProxy currently serves.
+The `ProxyPlan` describes what HAProxy currently serves.
 
 After each change of the plan, two kinds of tests run in the background:
 

@@ -6,9 +6,6 @@ normally uses.
 
 These tasks are recognized by their listening sockets. A test connection would not be reliable, because Docker's proxy
 accepts connections at every loopback address, even for a wrong container port.
-
-A "route" is one published port of an app, and `route_key` identifies it. An "upstream" is a task behind a route, with
-its address and port.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The data types that describe what the ingress's HAProxy should serve.
 
-A "route" is one published port of an app. The module `planner` makes a `ProxyPlan` from Marathon's routes and the
-settings. The module `controller` applies the plan. HAProxy must reload only if the new plan's `layout` differs from the
-previous layout.
+The module `planner` makes a `ProxyPlan` from Marathon's routes and the settings. The module `controller` applies the
+plan. HAProxy must reload only if the new plan's `layout` differs from the previous layout.
 """
 
 from __future__ import annotations

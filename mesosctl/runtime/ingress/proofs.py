@@ -1,7 +1,6 @@
 """Tests the ingress's host names as a client would, with a TLS handshake and a request to the running HAProxy.
 
-The ingress is the reverse proxy in front of Marathon's apps. A "route" is one published port of an app, and has one
-HAProxy backend. `route_key` identifies a route as "app:port index".
+`route_key` identifies a route as "app:port index".
 
 Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the ingress checks that
 every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task is

@@ -2,7 +2,7 @@
 
 The core is the part of Marathon that makes the decisions. It is synchronous and does no I/O itself, but calls the
 interface `core.effects.MarathonEffects`. The class `Effects` implements that interface, and the methods are documented
-there. A "probe" is one attempt of a health, readiness or port check.
+there.
 """
 
 from __future__ import annotations

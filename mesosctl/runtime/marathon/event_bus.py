@@ -5,8 +5,7 @@ disconnected.
 
 An event about a deployment contains the deployment's plan. The plan has two "trees" with all groups, apps and pods: one
 from before the change, and one from after it. A subscriber can ask for "light" events, which omit the trees. Encoding
-the trees is expensive, so the bus keeps the JSON of the previous plan's trees, and encodes only what has changed. A
-"spec" is an app or a pod.
+the trees is expensive, so the bus keeps the JSON of the previous plan's trees, and encodes only what has changed.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Manages the Mesos master's agents: registers them, pings them, marks them unreachable and removes them.
 
-`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master. An agent's
-*pid* is not a process id, but its address in the form `name@ip:port`. The *registry* is the master's durable storage,
-which the next leading master reads after a failover. An *admission* is an accepted registration. A *departure* means
-that an agent is removed or marked unreachable.
+`core.Master` passes the agents' messages here. An agent's *pid* is not a process id, but its address in the form
+`name@ip:port`. An *admission* is an accepted registration. A *departure* means that an agent is removed or marked
+unreachable.
 
 Each agent that the master knows is in one of four collections of `State`:
 

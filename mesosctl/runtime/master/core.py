@@ -5,7 +5,7 @@ gets the time from a clock, so tests can simulate a whole cluster. `server.py` d
 
 A *stream* is the long-lived connection to a scheduler or an agent, and appears here only as an id. The server opens
 streams, reports when they break, and closes them when an action says so. Before passing on a scheduler's call, the
-server checks the call with `check_call` and `find_framework_for_call`. The *registry* is the master's durable storage.
+server checks the call with `check_call` and `find_framework_for_call`.
 """
 
 from __future__ import annotations

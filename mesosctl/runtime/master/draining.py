@@ -3,7 +3,7 @@
 The resources of a deactivated agent are not offered. A *draining* agent is deactivated, and its tasks are also killed.
 Once the frameworks have acknowledged the end of these tasks, the agent is *drained*. With the option `mark_gone`, the
 agent is then marked *gone*, and can never come back. A *restriction* is the record that an agent is deactivated,
-draining or drained. Restrictions are stored in the registry, the master's durable storage.
+draining or drained. Restrictions are stored in the registry.
 
 Operators drain a host in order to reboot it. After the reboot, the host may register as a new agent, for example
 because it has less memory. The new agent inherits the restriction of its *predecessor*, the old agent at the same

@@ -168,7 +168,6 @@ def create_storage(flags: MasterFlags, election: Election | None) -> Storage:
 
 def build_master_options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
     """Convert the flags to the settings of the master's core. Raises ValueError for an invalid flag."""
-    # `flags.given` has the names of the flags that the operator has set.
     sets_ping_timers = bool(flags.given & _PING_TIMERS)
     sets_failover_timers = bool(flags.given & _FAILOVER_TIMERS)
     watch_hosts = bool(flags.quick_agent_detection) and not sets_ping_timers

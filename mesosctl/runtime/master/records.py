@@ -1,8 +1,7 @@
 """The Mesos master's in-memory records of frameworks, tasks, executors, agents and offers.
 
 `state.State` holds these records, and the other modules of the master change them. Ids are plain strings here, and
-times are in seconds since the epoch unless stated otherwise. A *stream* is the id of the open connection to a scheduler
-or an agent.
+times are in seconds since the epoch unless stated otherwise.
 """
 
 from __future__ import annotations

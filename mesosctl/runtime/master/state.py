@@ -1,8 +1,7 @@
 """The state that all parts of the Mesos master share: its records, its clock, and the means to send messages.
 
 The methods that send a message do no I/O. They pass an action to the callback `emit`, and `server.py` carries the
-action out. A *stream* is the id of the open connection to a scheduler or an agent. The *registry* is the master's
-durable storage. An *allocation* is one run of the allocator, which decides what to offer to each framework.
+action out. An *allocation* is one run of the allocator, which decides what to offer to each framework.
 """
 
 from __future__ import annotations

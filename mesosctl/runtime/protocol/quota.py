@@ -1,7 +1,7 @@
 """The Mesos messages for quotas, which guarantee resources to a role or limit what it may use.
 
-A role is a name under which frameworks get resources. The classes mirror the messages of the same names in the protobuf
-package `mesos.v1.quota`. The number in each `Annotated` is the protobuf field number; `wire.py` explains the notation.
+The classes mirror the messages of the same names in the protobuf package `mesos.v1.quota`. The number in each
+`Annotated` is the protobuf field number; `wire.py` explains the notation.
 """
 
 from __future__ import annotations

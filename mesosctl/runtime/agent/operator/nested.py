@@ -1,8 +1,6 @@
 """Handles the calls of the agent's operator API that launch, wait for, kill, remove and attach to containers.
 
-A nested container runs within another container, and a standalone container has no parent. A session is a nested
-container that lasts only as long as its client stays connected; `mesos task exec` starts sessions. A container's
-"switchboard" relays its input and output to the clients that attach to the container.
+A container's "switchboard" relays its input and output to the clients that attach to the container.
 
 The handlers check the caller's permissions, and leave the actual work to the package `agent/nested/`. A handler raises
 `Refusal` to answer with an HTTP error. If a handler returns a number, the answer has that HTTP status and no body. The

@@ -1,7 +1,7 @@
 """Checks a requested change of apps, pods or groups, and carries it out if it is accepted.
 
 Marathon keeps all these definitions in one *tree*: the root group with everything in it. A change consists of *edits*.
-Each edit is one definition to store, or one id to remove or restart. A *spec* is the definition of an app or a pod.
+Each edit is one definition to store, or one id to remove or restart.
 
 Every route of Marathon's API that changes the tree goes through `TreeAdmission`. The steps are:
 

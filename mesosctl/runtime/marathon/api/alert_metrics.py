@@ -66,7 +66,6 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
         # `ending` says how the tasks have ended, such as "exit status 1".
         cause = f"tasks fail: {failing.ending}"
 
-    # `CRASHES_UNTIL_FAILURE` is the number of consecutive crashes that counts as a crash loop.
     if failing and failing.in_a_row >= CRASHES_UNTIL_FAILURE:
         yield AlertCondition("crash.looping", failing.ending)
 

@@ -3,8 +3,6 @@
 Marathon asks the Mesos master which resources are free right now. It uses the credentials of the client that requested
 the dry run. The results are only warnings, because other apps may have freed resources by the time of the real
 deployment.
-
-A "spec" is the new definition of an app or a pod, and a `Finding` is one warning of the dry run.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Checks a requested change of a job, before the API's handlers store it.
 
-A job is a task that runs to completion, on request or on a cron schedule. It goes through the same kinds of checks as
-an app does in `admission.py`: the caller's rights, validation, secrets and limits. Unlike apps, jobs are not in
-Marathon's tree of groups, and need no deployment.
+A job goes through the same kinds of checks as an app does in `admission.py`: the caller's rights, validation, secrets
+and limits. Unlike apps, jobs are not in Marathon's tree of groups, and need no deployment.
 """
 
 from __future__ import annotations

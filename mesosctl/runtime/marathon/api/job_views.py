@@ -1,7 +1,6 @@
 """Converts jobs, their schedules and their runs to the form that the API returns, and to Prometheus metrics.
 
-A job is a task that runs to completion, on request or on a cron schedule, and a run is one execution of a job. The
-`JobRunner` holds all jobs and their runs. The responses follow the API of Metronome, the job scheduler of DC/OS, so
+The `JobRunner` holds all jobs and their runs. The responses follow the API of Metronome, the job scheduler of DC/OS, so
 that Metronome's clients can read them.
 """
 

@@ -1,7 +1,6 @@
 """The handlers of the API for jobs: `/v1/jobs` with schedules and runs, `/v0/scheduled-jobs` and `/v1/queue`.
 
-A job is a task that runs to completion, on request or on a cron schedule, and a run is one execution of it. A job has
-at most one schedule. Marathon serves these paths in the same form as Metronome, the job scheduler of DC/OS.
+A job has at most one schedule. Marathon serves these paths in the same form as Metronome, the job scheduler of DC/OS.
 """
 
 from __future__ import annotations

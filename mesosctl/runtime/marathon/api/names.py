@@ -5,7 +5,7 @@ serves these names and VIPs. The service long-polls this endpoint with `?after=D
 state that the service already has. The response contains the apps that have changed since that state.
 
 `NameTable` holds the names of all apps. After a change, the table is computed and encoded once, and all waiting hosts
-get the same response. A "spec" is the definition of an app or a pod.
+get the same response.
 """
 
 from __future__ import annotations

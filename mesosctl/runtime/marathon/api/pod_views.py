@@ -3,8 +3,8 @@
 A pod is a group of containers that run together on one agent. Each instance of a pod has one task per container. The
 JSON follows `types/podStatus.raml` in the API specification of the original Marathon.
 
-`Instance.app` holds the pod's definition. A "condition" is Marathon's word for the state of an instance or a task.
-Marathon's versions are timestamps, so `format_version` is used here to format any time.
+`Instance.app` holds the pod's definition. Marathon's versions are timestamps, so `format_version` is used here to
+format any time.
 """
 
 from __future__ import annotations

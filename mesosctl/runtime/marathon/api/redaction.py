@@ -4,8 +4,7 @@ The sensitive values are environment variables, Docker parameters, registry pass
 `mask_value` replaces them by asterisks. Redaction works on the finished JSON of every response and event, so that the
 author of a new route cannot forget to redact.
 
-A "login" is the caller's account. Admins see everything, and an account of the kind `deploy` sees the apps of its own
-groups in full.
+Admins see everything, and an account of the kind `deploy` sees the apps of its own groups in full.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Authorization for Marathon's API: who may use which route, and which apps a `deploy` user may change.
 
-A "login" is an authenticated account. Each login has one of these kinds:
+Each login has one of these kinds:
 
 - `admin` may do everything.
 - `deploy` may read, and may change the apps, jobs and secrets in certain groups. These groups are called its "own",

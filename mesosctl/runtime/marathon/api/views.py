@@ -3,8 +3,7 @@
 An app's JSON is its definition, plus optional parts about its current state, such as task counts or the tasks
 themselves. A client asks for these parts with the query parameter `embed`. The constants below are the parts' names.
 
-A "condition" is Marathon's word for the state of an instance. Marathon's versions are timestamps, so `format_version`
-is used here to format any time.
+Marathon's versions are timestamps, so `format_version` is used here to format any time.
 """
 
 from __future__ import annotations

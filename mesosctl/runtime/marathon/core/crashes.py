@@ -1,8 +1,8 @@
 """Counts the recent crashes of each instance, so that `diagnosis.py` can tell a crash loop from a single failure.
 
-An instance is one copy of an app, and gets a new task after each crash. A *crash* is a task that exits although it
-should run, fails to launch, or is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series
-is stored inside the instance's record. That costs no extra write, because each crash changes the record anyway.
+An instance gets a new task after each crash. A *crash* is a task that exits although it should run, fails to launch, or
+is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series is stored inside the instance's
+record. That costs no extra write, because each crash changes the record anyway.
 
 A series belongs to one *configuration* of the app. The configuration is the app's definition apart from its number of
 instances, so scaling does not change it. `config_version` identifies a configuration by the time when it was made.

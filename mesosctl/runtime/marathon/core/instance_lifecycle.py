@@ -1,8 +1,8 @@
 """The life of a Marathon instance: how status updates change it, and how it is killed and replaced.
 
-An instance is one copy of an app or a pod. When its task ends, the same instance can get a new task. These successive
-runs are numbered, and are called *incarnations*. `InstanceLifecycle` applies the status updates from Mesos and the
-requests to stop an instance. It uses `KillQueue` to send kills, and `UnreachableTimers` to handle lost agents.
+When its task ends, an instance can get a new task. These successive runs are numbered, and are called *incarnations*.
+`InstanceLifecycle` applies the status updates from Mesos and the requests to stop an instance. It uses `KillQueue` to
+send kills, and `UnreachableTimers` to handle lost agents.
 
 An instance's *condition* is the state of its current task:
 
@@ -17,9 +17,6 @@ An instance's *goal* determines what happens to the instance when its task has e
     Running           it is Scheduled again, as the next incarnation; after a failure, a delay (the backoff) comes first
     Stopped           it gets the condition Reserved: it keeps its volumes, and waits for `run_again`
     Decommissioned    it is removed, and its reservation is released
-
-A *reservation* is the resources and persistent volumes that are set aside for an instance on one agent. A *hold* keeps
-an instance stopped while a client reads or fills the instance's volumes, for example for a backup.
 
 Invariants:
 

@@ -1,7 +1,7 @@
 """Marathon's in-memory table of all instances, with indexes by app, task and reservation.
 
-An instance is one copy of an app or a pod. The rest of Marathon's core looks instances up here, and changes them with
-`put` and `remove`. These two methods also store the change and publish it as an event.
+The rest of Marathon's core looks instances up here, and changes them with `put` and `remove`. These two methods also
+store the change and publish it as an event.
 
 An instance with persistent volumes has a *reservation* on one agent, and its app is called *resident*. While the
 instance moves to another agent, it has a second reservation, its *spare*. An instance with a *hold* is kept stopped on

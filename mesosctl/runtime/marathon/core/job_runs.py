@@ -1,7 +1,6 @@
 """Pure functions that update the run of a job from its task's status, and move finished runs to the history.
 
-A *run* is one execution of a job, and each attempt of a run is one Mesos task. The current task is the last in
-`run.tasks`. `job_runner.py` calls these functions and stores their results.
+The current task is the last in `run.tasks`. `job_runner.py` calls these functions and stores their results.
 
 A job must not be executed twice. So a run gets another task only if Mesos reports that the previous task has failed or
 was never launched. If the task's agent is unreachable, the run waits. If Mesos does not know how the task ended, the

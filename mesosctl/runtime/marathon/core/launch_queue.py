@@ -1,9 +1,8 @@
 """Marathon's launch queue: launches waiting instances on the resources that the Mesos master offers.
 
-An *instance* is one copy of an app or a pod. `Launcher` tries the waiting apps on each offer in rotation, and launches
-one instance at a time. If several offers arrive together, it rotates among the offers too, so that instances spread
-over the agents. Jobs, which run to completion, get the resources that the apps leave. This module also keeps the
-statistics for `GET /v2/queue`.
+`Launcher` tries the waiting apps on each offer in rotation, and launches one instance at a time. If several offers
+arrive together, it rotates among the offers too, so that instances spread over the agents. Jobs get the resources that
+the apps leave. This module also keeps the statistics for `GET /v2/queue`.
 
 The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled. So a
 newly elected Marathon leader has the queue as soon as it has loaded the instances. *Held* instances are not in the

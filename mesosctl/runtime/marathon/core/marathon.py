@@ -8,9 +8,7 @@ Every change adds the affected apps to the reconcile queue. For each queued app,
 desired state with the app's instances, and decides what to launch and what to kill. This differs from reconciling
 *tasks*, which is Mesos' term for asking the master about their status.
 
-An *instance* is one copy of an app or a pod, and gets a new task whenever its task ends. An app's *configuration* is
-its definition without the number of instances. A *resident* app has persistent volumes. Clients reach tasks through the
-*ingress*, which is the cluster's load balancer, or through DNS names and virtual IP addresses (VIPs).
+An app's *configuration* is its definition without the number of instances.
 """
 
 from __future__ import annotations

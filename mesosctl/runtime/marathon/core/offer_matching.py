@@ -3,8 +3,6 @@
 Marathon calls `Matcher.match` for each offer when it has apps or jobs to launch. That method checks the app's placement
 constraints, the agent's state, and the offer's resources. Several instances can be launched on one offer, so only the
 resources that are still unused count. The result is a `Match`, or the reasons why the instance does not fit.
-
-A `RunSpec` is the definition of an app or of a pod.
 """
 
 from __future__ import annotations

@@ -53,7 +53,6 @@ async def read_driver_message(
         case messages.ReregisterFrameworkMessage(framework=info, failover=failover):
             return _make_subscription(Call.Subscribe(info), force=failover)
         case message:
-            # `CALLS` has the function that translates each of the remaining message types.
             return CALLS[kind](message)
 
 

@@ -1,6 +1,6 @@
 """Checks that a call to the master's scheduler API is complete, and that it names the authenticated principal.
 
-A principal is the user name that a scheduler authenticates as. The error messages are the same as in Apache Mesos.
+The error messages are the same as in Apache Mesos.
 """
 
 from __future__ import annotations

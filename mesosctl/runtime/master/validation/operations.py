@@ -147,7 +147,6 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
     if problem := _validate_volumes(create.volumes):
         return problem
 
-    # `checkpointed` has the agent's existing volumes and dynamic reservations.
     taken_keys = {_get_volume_key(resource) for resource in agent.checkpointed}
     for volume in create.volumes:
         role, persistence_id = _get_volume_key(volume)

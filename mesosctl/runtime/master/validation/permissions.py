@@ -1,9 +1,8 @@
 """Checks whether a framework or an operator is authorized for an operation on reservations or persistent volumes.
 
-A *principal* is an authenticated user. The master's access control lists (ACLs) say which actions, such as
-`reserve_resources`, each principal may perform. A `Permit` applies the ACLs to one principal. This module works out
-which actions an operation needs. It also keeps callers from creating reservations and volumes in another principal's
-name.
+The master's access control lists (ACLs) say which actions, such as `reserve_resources`, each principal may perform. A
+`Permit` applies the ACLs to one principal. This module works out which actions an operation needs. It also keeps
+callers from creating reservations and volumes in another principal's name.
 
 The functions accept both formats of a `Resource`: a list of `reservations`, or the older `role` with one `reservation`.
 """

@@ -1,6 +1,6 @@
 """Builds the JSON entries for agents in the master's `/state`, `/state-summary` and `/slaves` endpoints.
 
-A "view" is the plain data that is encoded as JSON. The keys are the same as in Apache Mesos.
+The keys are the same as in Apache Mesos.
 """
 
 from __future__ import annotations

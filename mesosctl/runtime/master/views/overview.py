@@ -1,7 +1,6 @@
 """Builds the responses of `/state` and `/state-summary`, the two endpoints that describe a master's whole cluster.
 
-`/state` lists every agent, framework and task. `/state-summary` has counts in place of the tasks. A "view" is the plain
-data that is encoded as JSON.
+`/state` lists every agent, framework and task. `/state-summary` has counts in place of the tasks.
 """
 
 from __future__ import annotations

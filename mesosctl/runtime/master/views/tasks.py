@@ -1,6 +1,6 @@
 """Builds the JSON entries for tasks and executors in the master's `/state` and `/tasks` endpoints.
 
-A "view" is the plain data that is encoded as JSON. `select_tasks` does the filtering, sorting and paging of `/tasks`.
+`select_tasks` does the filtering, sorting and paging of `/tasks`.
 """
 
 from __future__ import annotations
