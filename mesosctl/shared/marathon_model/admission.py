@@ -14,8 +14,6 @@ field with its `Treatment`. These treatments matter here:
 - `Ignored`: the field has no effect, but that does no harm.
 - `RefusedField`: the field is not supported.
 - `OwnRole`: the field names a Mesos role, and may only name Marathon's own role.
-
-A `RunSpec` is an app or a pod. A `Violation` is the path of a field together with a message.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ also the source of docs/reference/apache-differences.md, and of the plan that is
 Apache Mesos.
 
 A "command app" is an app that does not have a container of the type DOCKER. The texts for users call such an app just
-"a command". A `RunSpec` is the definition of an app or a pod.
+"a command".
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ class Effect(Enum):
 class ClusterFeatures(NamedTuple):
     """The settings of a cluster that decide whether some of the differences apply.
 
-    The command that moves a cluster to Apache Mesos takes these settings from the inventory, the YAML file that
-    describes the cluster. Marathon cannot read the inventory, so it uses the defaults, which assume the best case.
+    The command that moves a cluster to Apache Mesos takes these settings from the inventory. Marathon cannot read the
+    inventory, so it uses the defaults, which assume the best case.
     """
 
     runs_docker: bool = True

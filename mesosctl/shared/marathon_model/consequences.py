@@ -1,9 +1,6 @@
 """Works out the effects of changing an app or a pod, so that a dry run can show them to the user.
 
 The effects concern instances, URLs, service ports, DNS names, VIPs (virtual service addresses) and persistent volumes.
-
-A `RunSpec` is the definition of an app or a pod. The "ingress" is the HAProxy that serves the apps' URLs and service
-ports. A "route" describes how the ingress should serve one port of an app, and comes from the app's labels.
 """
 
 from __future__ import annotations

@@ -4,9 +4,6 @@ An `Edit` is one such change. `TreeDraft` parses and validates edits, and produc
 deploying anything. Every endpoint of Marathon's API that changes the tree uses `TreeDraft`, and so does the endpoint
 for dry runs. Some versions of Marathon lack that endpoint. For those, the mesosctl command uses `TreeDraft` locally to
 compute a preview.
-
-A "spec" (`RunSpec`) is the definition of an app or a pod. The function `admit` parses a spec's JSON, and checks that a
-Marathon with the given settings (`Setup`) accepts the spec.
 """
 
 from __future__ import annotations

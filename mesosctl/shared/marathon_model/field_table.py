@@ -5,8 +5,7 @@ restricted to Marathon's own Mesos role. So no field is accepted and then silent
 of Marathon 1.5 to 1.11. The module `admission` applies the tables. What each implemented field means is described in
 `mesosctl.definitions.reference`, which the servers do not load.
 
-The size limits are in the second half of the file. They also cover jobs, which are commands that Marathon runs to
-completion, on demand or on a schedule.
+The size limits are in the second half of the file. They also cover jobs.
 
 A field is given by its path, with dots between the levels. A path has no list indexes: `container.volumes.mode` is the
 `mode` of every item in the list `volumes`. `*` stands for a name that the user chooses. A treatment other than

@@ -5,8 +5,7 @@ Each app in a list is a whole definition, not a partial update. Ids are relative
 original Marathon's RAML (types/group.raml) and its docs/application-groups.md.
 
 A "form" is a struct that holds the JSON as the client sent it, with None for what was left out. JSON of the wrong shape
-raises InvalidJson, and values that break a rule raise ValidationError. The imported function `admit` parses an app or a
-pod, and checks that a Marathon with the given settings (`Setup`) accepts the result.
+raises InvalidJson, and values that break a rule raise ValidationError.
 """
 
 from __future__ import annotations
@@ -250,7 +249,6 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
         needs_name = network.mode == "container" and not network.name
         networks.append(_replace(network, name=network_name) if needs_name else network)
 
-    # "Resident" means that the pod has persistent volumes.
     if pod.resident:
         pod = _replace(pod, scheduling=_apply_resident_defaults(pod.scheduling))
 

@@ -5,8 +5,7 @@ load-balanced name and port. An app asks for a VIP by giving one of its ports a 
 Here `/shop/db` is the VIP's "path".
 
 A "DNS label" is the part of a DNS name between two dots. The word "label" alone means a key and value in a Marathon
-definition. An app's "top group" is the first segment of its id, such as `/shop` for `/shop/web`. A `RunSpec` is an app
-or a pod.
+definition. An app's "top group" is the first segment of its id, such as `/shop` for `/shop/web`.
 
 The msgspec structs make up Marathon's answer to `/v2/names`. A service on each agent's host uses that answer to
 configure unbound (a DNS server) and HAProxy. The values end up in configuration files, so the annotated types such as

@@ -1,8 +1,7 @@
 """The structs in which `/v1/jobs` reports jobs, their schedules and their runs.
 
-A job is a command that runs to completion, on request or on a schedule, and a "run" is one execution of a job. The
-structs follow the format of Metronome, the job scheduler of DC/OS, so that Metronome's clients can read them. Times are
-text such as `2026-01-31T12:00:00.000+0000`.
+The structs follow the format of Metronome, the job scheduler of DC/OS, so that Metronome's clients can read them. Times
+are text such as `2026-01-31T12:00:00.000+0000`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The structs in which Marathon reports the runtime state of apps and pods: their tasks, checks and warnings.
 
 The `mesosctl` commands decode Marathon's responses into these structs. The original Marathon sends the same fields,
-except for diagnoses and `AppOverview`, which only mesosctl's own Marathon has. The "ingress" is the cluster's HAProxy
-load balancer.
+except for diagnoses and `AppOverview`, which only mesosctl's own Marathon has.
 """
 
 from __future__ import annotations

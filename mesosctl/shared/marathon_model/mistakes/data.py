@@ -4,8 +4,6 @@ There are two cases. First, an instance writes to a directory of its host, but m
 VIP (a virtual IP) balances clients over instances that have data in persistent volumes. If a change adds an instance
 with a new, empty volume to that VIP, some clients would no longer see the data. `marathon_model.review` runs these
 checks, and shows each resulting `Notice` to the user.
-
-A `RunSpec` is an app or a pod. It is `resident` if it has persistent volumes.
 """
 
 from __future__ import annotations
