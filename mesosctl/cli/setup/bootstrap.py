@@ -217,7 +217,10 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
 @inventory_option
 @click.option("--data", is_flag=True, help="Also delete all data and logs of all services.")
 @click.option(
-    "--yes-really", "named", metavar="NAME", help="Do not ask for confirmation. NAME must be the name of the cluster."
+    "--yes-really",
+    "confirmed_name",
+    metavar="NAME",
+    help="Do not ask for confirmation. NAME must be the name of the cluster.",
 )
 @dry_run_option
 @diff_option
@@ -226,7 +229,7 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
 def reset(
     inventory: Path,
     data: bool,
-    named: str | None,
+    confirmed_name: str | None,
     dry_run: bool,
     diff: bool,
     accepted: tuple[str, ...],
@@ -249,11 +252,11 @@ def reset(
     """
     session = Session(inventory, options, stages=STAGE_NAMES)
     cluster = session.cluster.name
-    if named not in (None, cluster):
-        raise RefusedError(f"the cluster of {inventory} is {cluster}, not {named}; nothing was changed")
+    if confirmed_name not in (None, cluster):
+        raise RefusedError(f"the cluster of {inventory} is {cluster}, not {confirmed_name}; nothing was changed")
 
     view = ResetView(session, data, diff=diff)
-    return session.perform(Reset(data=data), view, yes=named is not None, dry_run=dry_run, accepted=accepted)
+    return session.perform(Reset(data=data), view, yes=confirmed_name is not None, dry_run=dry_run, accepted=accepted)
 
 
 @dataclass

@@ -208,11 +208,10 @@ class VersionHistory:
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
 
-        # `later` is the version that followed `name`, or "" for the newest.
-        for later, name in pairwise(["", *self.names]):
-            if has_volumes and later in self.failed:
-                failed_definition = self.fetch_definition(later)
-                was_undone = later in cancelled or not _is_same_except_instances(self._present, failed_definition)
+        for next_name, name in pairwise(["", *self.names]):
+            if has_volumes and next_name in self.failed:
+                failed_definition = self.fetch_definition(next_name)
+                was_undone = next_name in cancelled or not _is_same_except_instances(self._present, failed_definition)
                 if was_undone and has_larger_volumes(failed_definition, self.fetch_definition(name)):
                     grew_and_failed.append(failed_definition)
             if name in cancelled:
