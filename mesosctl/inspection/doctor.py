@@ -234,7 +234,7 @@ def _check_declared_certificates(cluster: Cluster, now: datetime) -> Iterator[Pr
 
 
 def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
-    """Yield the causes in the vault, which holds a secured cluster's certificates and passwords on this machine.
+    """Yield the causes in this machine's vault.
 
     Three things are reported: certificates that expire, an unfinished run of `mesosctl secure`, and an unfinished
     rotation of the passwords.

@@ -87,8 +87,7 @@ def find_orphans(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterSt
 def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
     """Return the ids of the volumes that Marathon's instances expect to use."""
     try:
-        # A "resident" is an instance with persistent volumes. Its `site` says where the volumes are, and is None until
-        # the volumes have been created.
+        # A resident's `site` says where the volumes are, and is None until the volumes have been created.
         sites = (resident.site for resident in Residents(apis.marathon).list())
         return {volume.id for site in sites if site for volume in site.volumes}
     except ResidentsUnsupported:

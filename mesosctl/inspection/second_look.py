@@ -1,9 +1,9 @@
 """Repeats suspicious measurements before `mesosctl check` or `doctor` blames a host's clock or firewall.
 
-The first measurements are part of the hosts' "facts", which are gathered on all hosts at once with a long shell
-program. These measurements can mislead. A slow answer looks like a wrong clock, and a server that is just restarting
-looks like a blocked port. The second measurements are more reliable, because their programs are short and run on SSH
-connections that are already open.
+The first measurements are part of the hosts' facts, which are gathered on all hosts at once with a long shell program.
+These measurements can mislead. A slow answer looks like a wrong clock, and a server that is just restarting looks like
+a blocked port. The second measurements are more reliable, because their programs are short and run on SSH connections
+that are already open.
 """
 
 from __future__ import annotations

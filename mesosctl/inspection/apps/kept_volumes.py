@@ -177,8 +177,7 @@ def _parse_if_persistent(spec: Spec) -> RunSpec | None:
 def _fetch_existing_sizes(marathon: MarathonClient, id: str) -> VolumeSizes:
     """Return the real size of each of the app's volumes, by name. If the instances differ, the largest size counts."""
     try:
-        # A "resident" is an instance with persistent volumes. Its `site` says where the volumes are, and is None until
-        # the volumes have been created.
+        # A resident's `site` says where the volumes are, and is None until the volumes have been created.
         sites = [resident.site for resident in Residents(marathon).list() if resident.app == id and resident.site]
     except ResidentsUnsupported:
         return {}

@@ -3,7 +3,7 @@
 `mesosctl bootstrap` must be able to write to certain directories, and programs must be able to run from some of them.
 The check reports file systems that prevent this, because they are read-only or `noexec`.
 
-The functions get a `HostView`, which has one host's settings and the facts that the host has reported.
+The functions get a `HostView`, which has one host's settings and its facts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Runs the safety checks of `mesosctl bootstrap` as a part of `mesosctl check`.
 
-A failed safety check produces a *refusal*: a problem that stops `bootstrap`, because going on would lose data or cannot
-work. This module turns the refusals into findings of `mesosctl check`. The operator thus learns about them before
-running `bootstrap`.
+This module turns the refusals of the safety checks into findings of `mesosctl check`. The operator thus learns about
+them before running `bootstrap`.
 """
 
 from __future__ import annotations

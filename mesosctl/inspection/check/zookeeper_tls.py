@@ -1,7 +1,7 @@
 """Reports which connections to ZooKeeper are encrypted, for `mesosctl check`.
 
 The check applies only to a secured cluster, which is a cluster with TLS and passwords. If some connections are not
-encrypted, the result says why, and what to do about it. `facts` has what each host has reported, by host name.
+encrypted, the result says why, and what to do about it.
 """
 
 from __future__ import annotations
