@@ -13,7 +13,7 @@ from mesosctl.transport.http import HttpAnswer
 
 RETRY_STATUSES = (502, 503, 504)
 """The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""
-LOCKED_FIX = "wait for it (mesosctl app wait), undo it (mesosctl app cancel), or replace it with --force"
+LOCKED_FIX = "wait for it (mesosctl app wait ID), undo it (mesosctl app cancel ID), or replace it with --force"
 """The advice for a change that is refused because a deployment of the same app is in progress."""
 
 

@@ -12,6 +12,7 @@ from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.details import list_version_names
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import DeploymentReplaced
@@ -97,8 +98,12 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             fix = f"see: {connection.format_command(f'history {ids[0]}')}"
             raise MesosctlError(f"the release was cancelled: {error.what}", fix=fix) from None
         except ReleaseFailed as error:
-            undo = f"{'cancel' if tracker.last.apps[error.id].deployments else 'rollback'} {error.id}"
-            advice = f"nothing was rolled back; to undo the last change, run: {connection.format_command(undo)}"
+            if tracker.last.apps[error.id].deployments:
+                undo = "cancel"
+            else:
+                undo = "rollback" if len(list_version_names(connection, error.id)) > 1 else "destroy"
+            command = connection.format_command(f"{undo} {error.id}")
+            advice = f"nothing was rolled back; to undo the last change, run: {command}"
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, advice)))) from None
 
         tracker.report(ids, Reached.READY)

@@ -135,6 +135,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             if not isinstance(error, ReleaseFailed):
                 raise
             undo = f"the change stays in place; to undo it, run: {connection.format_command(f'rollback {change.id}')}"
+            if (count := specs.instances_of(change.before)) != specs.instances_of(definition):
+                undo += f"\n  and then: {connection.format_command(f'scale {change.id} {count}')}"
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, undo)))) from None
         return tracker.conclude()
 
