@@ -5,7 +5,7 @@ those facts. If the checks pass, the gate gives every task the same `Admission`,
 cluster.
 
 Some tasks also deliver the cluster record. Each change to the record gets a new revision number. The record is stored
-on the servers. The machine that runs Ansible ("this machine") caches a copy.
+on the hosts of ZooKeeper and the masters. The machine that runs Ansible ("this machine") caches a copy.
 
 Names in the code use "login" for an agent's credential.
 """
@@ -27,6 +27,7 @@ from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.host import RECORD_KEEPER_ROLES
 from mesosctl.model.record import read_cached
 from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
@@ -43,7 +44,6 @@ from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.components import list_removal_modules
-from mesosctl.tasks.identity import SERVER_ROLES
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.proxy_overrides.commands import allow_disabling, is_new_with_overrides
@@ -301,7 +301,7 @@ class HostComponents:
         until at least one server has the record. Otherwise the only copy of the record might be on the machine that
         runs Ansible. If that machine were lost, the cluster's id would be lost too.
         """
-        if host.roles & SERVER_ROLES:
+        if host.roles & RECORD_KEEPER_ROLES:
             self.gate.memory.put("a server has the record", True)
         surveyed_record = admission.cluster.record
         return bool((surveyed_record and surveyed_record.revision) or self.gate.memory.get("a server has the record"))

@@ -8,7 +8,7 @@ A task cannot know which roles and plays follow it. So the playbook is checked a
 hosts within Ansible's `--limit`.
 
 The survey also reads the cluster *record*, a document that lists the cluster's id and members. The record is kept by
-the servers. The machine that runs Ansible caches a copy.
+the hosts of ZooKeeper and the masters. The machine that runs Ansible caches a copy.
 """
 
 from __future__ import annotations

@@ -11,9 +11,10 @@ A command such as `bootstrap` (`setup/bootstrap.py`) does three things:
 Operations never print or ask by themselves. They call the methods of `Events`, and the session implements those methods
 with the terminal. A command that only reads has no operation, and uses `Session.run` or `Session.status`.
 
-Catching up ----------- Several operators may manage one cluster, each from their own machine. So the cluster's servers
-keep a shared record of the cluster. To *catch up* is to fetch that record, and so learn what was changed from other
-machines.
+Catching up
+-----------
+Several operators may manage one cluster, each from their own machine. So the hosts of ZooKeeper and the masters keep a
+shared record of the cluster. To *catch up* is to fetch that record, and so learn what was changed from other machines.
 
 Errors and Ctrl-C
 -----------------

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from mesosctl.inventory.gateways import forwarded_name
 from mesosctl.inventory.spec_lists import LISTS, ROLES_ON_MASTERS
 from mesosctl.model import MarathonSettings, Mesos, Role, Zookeeper
+from mesosctl.model.host import SERVER_ROLES
 from mesosctl.settings import host_entry
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import Wrong
@@ -239,7 +240,7 @@ def _make_sort_key(listed: _ListedHost) -> tuple[bool, int, int, str, int]:
 
     An address that is a host name counts as IP version 0, so names come before IP addresses.
     """
-    is_server, port = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON}), listed.entry.port or 0
+    is_server, port = bool(listed.roles & SERVER_ROLES), listed.entry.port or 0
     try:
         address = ip_address(listed.entry.address)
     except ValueError:

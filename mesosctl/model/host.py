@@ -38,6 +38,10 @@ class Role(StrEnum):
 
 LISTED_ROLES = tuple(role for role in Role if role is not Role.NAMES)
 """The roles that an inventory can give to a host. Only these roles appear in `Host.roles`."""
+SERVER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})
+"""The roles that make a host a server."""
+RECORD_KEEPER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER})
+"""The roles of the servers that keep a copy of the cluster record. Marathon alone does not make a host keep one."""
 
 
 ROLE = Choice(
@@ -213,7 +217,7 @@ class Host:
     @property
     def is_server(self) -> bool:
         """Whether the host runs ZooKeeper, a master or Marathon. Such a host has secrets for the whole cluster."""
-        return bool(self.roles & {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})
+        return bool(self.roles & SERVER_ROLES)
 
 
 HOST = Section(Host)

@@ -1,4 +1,4 @@
-"""The cluster record: what the servers remember about their cluster, and how the record's copies are merged.
+"""The cluster record: what a cluster remembers about itself, and how the record's copies are merged.
 
 The record lists the cluster's hosts (its *members*), their roles, and which certificates and SSH keys are revoked. The
 hosts with ZooKeeper or a master keep copies of the record. Each machine on which an operator runs mesosctl also caches
@@ -23,6 +23,7 @@ from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
 
+from mesosctl.model.host import SERVER_ROLES
 from mesosctl.model.origins import Learned
 from mesosctl.model.state import (
     ClusterState,
@@ -35,7 +36,6 @@ from mesosctl.model.state import (
 from mesosctl.model.vault import IssuedCertificate, Revocation, drop_revoked, merge_revocations
 from mesosctl.support.frozen import frozen
 
-SERVER_ROLES = frozenset({"zookeeper", "master", "marathon"})
 _DEFAULT_USER = "root"
 
 

@@ -15,7 +15,7 @@ operation that only applies steps.
     workflow.py       applies steps, and calls `hooks.py` between them
     gate.py           runs the safety checks of those steps; `refusals.py` turns their problems into an error
     preparation.py    adds the keys, secrets and software that the steps need
-    record.py         stores the cluster record, which is what the servers remember about their cluster
+    record.py         stores the cluster record on the hosts of ZooKeeper and the masters
 
 The runner's other checks are in `preconditions.py`, `membership.py`, `proxy_gate.py` and `dependents/`.
 `tests/unit/fake_hosts.py` runs operations without SSH.

@@ -8,7 +8,7 @@ what to do. This module adds what no operation may leave out: locks, safety chec
     step        one stage of the work on the hosts, such as installing the packages
     run         takes some hosts through some steps; `Plan.changes` lists the runs that an operation has planned
     refusal     a problem that stops the operation; the operator can override some refusals with `--accept ID`
-    server      a host with ZooKeeper, a master or Marathon; the servers keep the *cluster record*, a list of all hosts
+    server      a host with ZooKeeper, a master or Marathon
 
 The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, the context is a
 `ClusterReader`, which can gather facts and make dry runs. Only `Operation.apply` gets a `ClusterWriter`, which can also
@@ -236,7 +236,7 @@ def _survey_hosts(
 ) -> None:
     """Gather the facts of `hosts`. If `lock` is given, lock these hosts in the same round trip.
 
-    The cluster's other servers are asked too, because they keep the cluster record. Those servers are not locked.
+    The cluster's other servers are asked too, because they keep the cluster record or the users. They are not locked.
     """
     cluster = context.cluster
 

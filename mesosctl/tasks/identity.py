@@ -16,8 +16,9 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import ClusterRecord
-from mesosctl.model import Cluster, DeclaredCluster, Host, Role
+from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.host import RECORD_KEEPER_ROLES
 from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.program import STATE_DIR
@@ -28,8 +29,6 @@ TITLE = "Identity"
 
 PATH = f"{STATE_DIR}/cluster"
 RESOURCE_NAME = "record of the cluster"
-SERVER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER})
-"""The roles of the cluster's servers. Two hosts belong to the same cluster if their records share a server."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -81,7 +80,7 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
     # Only a server's record lists the ZooKeeper ids (`myid`) that have been assigned so far.
-    zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVER_ROLES else ZooKeeperIds()
+    zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & RECORD_KEEPER_ROLES else ZooKeeperIds()
 
     # Despite its name, `cluster.record` is not the host's record. It is a description of the whole cluster that is
     # stored on the servers, and it includes the cluster's id. The id is final only once that description has been
@@ -116,8 +115,8 @@ def own_addresses(facts: Facts) -> set[str]:
 
 @once_per_cluster
 def servers(cluster: DeclaredCluster) -> tuple[Host, ...]:
-    """Return the hosts that run ZooKeeper or a master."""
-    return tuple(host for host in cluster.hosts if host.roles & SERVER_ROLES)
+    """Return the hosts that keep the cluster record. Hosts belong to one cluster if their records share such a host."""
+    return tuple(host for host in cluster.hosts if host.roles & RECORD_KEEPER_ROLES)
 
 
 @once_per_cluster

@@ -12,7 +12,8 @@ from dataclasses import replace
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host
+from mesosctl.model.host import SERVER_ROLES
 from mesosctl.operations.base import PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.parts import services
@@ -23,8 +24,6 @@ from mesosctl.tasks.zookeeper import configuration
 
 STAGES_BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
 """The stages of `mesosctl start-cluster` that come before Marathon is started. "names" is the DNS service."""
-ESSENTIAL_ROLES = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
-"""A recovery fails if a host with one of these roles fails."""
 
 
 def make_stop_steps(*names: str) -> list[Step]:
@@ -89,7 +88,7 @@ def run_steps(context: ClusterWriter, steps: Sequence[Step], failure_advice: str
         context.events.warn(f"\n{failure_advice}")
 
     server_reports = {
-        name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & ESSENTIAL_ROLES
+        name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & SERVER_ROLES
     }
     raise_if_failed(replace(report, hosts=server_reports), failure_advice)
     if report.failures:

@@ -25,9 +25,9 @@ from mesosctl.inspection import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind
+from mesosctl.model.host import SERVER_ROLES
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.recovery_steps import (
-    ESSENTIAL_ROLES,
     STAGES_BEFORE_MARATHON,
     make_stop_steps,
     run_steps,
@@ -247,7 +247,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         unreachable = [
             host.name
             for host in new_context.cluster.hosts
-            if host.roles & ESSENTIAL_ROLES and host.name not in new_context.facts
+            if host.roles & SERVER_ROLES and host.name not in new_context.facts
         ]
         if unreachable:
             all_lost_hosts = " ".join([*self.list_lost_hosts(), *unreachable])

@@ -25,6 +25,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability, MarathonKind
+from mesosctl.model.host import SERVER_ROLES
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE
 from mesosctl.operations.agents.drain import find_drained_hosts
@@ -32,7 +33,6 @@ from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.recovery_steps import (
-    ESSENTIAL_ROLES,
     STAGES_BEFORE_MARATHON,
     make_client_stop_steps,
     run_steps,
@@ -171,7 +171,7 @@ class Restore(Operation[RestorePlan, Restored]):
         return [
             self._check_backup_intact,
             # The hosts of ZooKeeper, the masters and Marathon must all be reachable.
-            require_reachable(*ESSENTIAL_ROLES),
+            require_reachable(*SERVER_ROLES),
             lambda context: check_marathon_kind(context.cluster, context.facts, self.data),
             self._check_can_fill,
             lambda context: secret_keys.check(context.cluster, self.data),

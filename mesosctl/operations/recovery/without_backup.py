@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
+from mesosctl.model.host import SERVER_ROLES
 from mesosctl.operations.backup import recovery_steps, znodes
 from mesosctl.operations.backup.recovery_steps import (
-    ESSENTIAL_ROLES,
     make_client_stop_steps,
     run_steps,
     start_zookeeper,
@@ -58,7 +58,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
     def preconditions(self) -> Sequence[Precondition]:
         # The hosts of ZooKeeper, the masters and Marathon must be reachable, and our ZooKeeper credentials must be
         # right.
-        return [require_reachable(*ESSENTIAL_ROLES), lambda context: check_login(context.cluster, context.facts)]
+        return [require_reachable(*SERVER_ROLES), lambda context: check_login(context.cluster, context.facts)]
 
     def plan(self, context: ClusterReader) -> FreshStart:
         """Find the tasks and volumes of former Marathons. Raises RefusedError if ZooKeeper has lost no data."""

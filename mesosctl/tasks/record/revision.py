@@ -16,6 +16,7 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.host import RECORD_KEEPER_ROLES
 from mesosctl.model.purpose import UNMENTIONED, Purpose, Topic
 from mesosctl.model.record import Author, Record, format_record
 from mesosctl.model.state import ClusterState, read_lines_or_empty
@@ -23,7 +24,6 @@ from mesosctl.model.vault import IssuedCertificate, Vault, fingerprint
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Resource
 from mesosctl.security import vault
-from mesosctl.tasks import identity
 from mesosctl.tasks.record import edition, members, recall
 from mesosctl.tasks.ssh.keys import extract_key
 from mesosctl.templates.filters import sh
@@ -81,17 +81,17 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
     `configures` is true if the run applies the inventory to the hosts. Such a run also deletes either file from a host
     that must not have it. Any other run only writes the record to servers, and leaves the passwords alone.
     """
-    is_server = bool(host.roles & identity.SERVER_ROLES)
+    keeps_record = bool(host.roles & RECORD_KEEPER_ROLES)
     present = facts.record  # the host's present copies of the record and of the passwords
     # The passwords include the operator's password, which a host that runs only ZooKeeper has no use for. So such a
     # host keeps the passwords only if the cluster has no master.
-    keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
+    keeps_passwords = host.has(Role.MASTER) or (keeps_record and not cluster.with_role(Role.MASTER))
     passwords = vault.format_for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
 
     desired: list[Resource] = []
-    if is_server and present.copy != record:
+    if keeps_record and present.copy != record:
         desired.append(_store_file(RECORD, format_record(record), _guard_against_newer_revision(present.copy, record)))
-    elif configures and present.copy and not is_server:
+    elif configures and present.copy and not keeps_record:
         desired.append(_delete_file(RECORD))
     if configures and present.passwords != passwords:
         desired.append(_store_file(PASSWORDS, passwords) if passwords else _delete_file(PASSWORDS))

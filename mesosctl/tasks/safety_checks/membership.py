@@ -11,7 +11,8 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
-from mesosctl.model.record import SERVER_ROLES, Member, Record, find_diverged_copies
+from mesosctl.model.host import SERVER_ROLES
+from mesosctl.model.record import Member, Record, find_diverged_copies
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
 from mesosctl.support.text import list_some
