@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.trash import Trash
     from mesosctl.clients.volumes import AgentReport, Connect
     from mesosctl.model import DeclaredCluster, Host
-    from mesosctl.transport.http import HttpServer, Login
+    from mesosctl.transport.http import HttpClient, Login
     from mesosctl.transport.route import Routes
 
 
@@ -111,12 +111,12 @@ class ClusterApis:
         _ = self._routes
         return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
-    def _connect_to_server(self, url: str, login: Login | None) -> HttpServer:
+    def _connect_to_server(self, url: str, login: Login | None) -> HttpClient:
         """Return a client of the server at `url`. The client trusts the cluster's CA, and may connect through SSH."""
-        from mesosctl.transport.http import HttpServer
+        from mesosctl.transport.http import HttpClient
 
         if not self.cluster:
-            return HttpServer(url, login=login, ca_file=self._ca_file)
+            return HttpClient(url, login=login, ca_file=self._ca_file)
         from mesosctl.clients import endpoints
 
         # To verify the servers of a secured cluster, this machine needs the cluster's CA certificate. The certificate
@@ -129,13 +129,13 @@ class ClusterApis:
         authorities = endpoints.get_ca_certificates(self.cluster)
         advice = {} if self._ca_file else endpoints.build_connection_advice(self.cluster)
         renew = functools.partial(self._reconnect_with_new_secrets, self.cluster, url, login)
-        return HttpServer(
+        return HttpClient(
             url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice, renew=renew
         )
 
     def _reconnect_with_new_secrets(
         self, stale_cluster: DeclaredCluster, url: str, login: Login | None
-    ) -> HttpServer | None:
+    ) -> HttpClient | None:
         """Return a new client that uses newer certificates and passwords than `stale_cluster` has, or None.
 
         The HTTP client calls this method when it does not trust a server's certificate. The cause may be that the

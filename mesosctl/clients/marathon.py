@@ -43,7 +43,7 @@ from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, HttpServer
+from mesosctl.transport.http import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
 
@@ -74,7 +74,7 @@ class MarathonClient:
     TransportError if no server answers, Unavailable while there is no leader, or MarathonError if Marathon refuses.
     """
 
-    def __init__(self, servers: Sequence[HttpServer]) -> None:
+    def __init__(self, servers: Sequence[HttpClient]) -> None:
         self._servers = list(servers)
         self._info: InfoAnswer | None = None
 
@@ -93,7 +93,7 @@ class MarathonClient:
         url = info.master_url or info.config.mesos_leader_ui_url
         return url.rstrip("/") if url else None
 
-    def find_responding_server(self) -> HttpServer:
+    def find_responding_server(self) -> HttpClient:
         """Return the first server that responds to a ping. The last server is the fallback, and is not pinged.
 
         This is for a caller that may send its request only once, and so cannot try one server after another.

@@ -22,7 +22,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, HttpServer
+from mesosctl.transport.http import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
 ELECTION_SECONDS = 30.0
@@ -143,7 +143,7 @@ class Master:
     """
 
     def __init__(
-        self, connect: Callable[[str], HttpServer], masters: Sequence[str], login_fix: str = _MISSING_PASSWORDS_ADVICE
+        self, connect: Callable[[str], HttpClient], masters: Sequence[str], login_fix: str = _MISSING_PASSWORDS_ADVICE
     ) -> None:
         """`connect` returns a new connection to a URL, and `masters` are the URLs of all masters.
 
@@ -312,7 +312,7 @@ class Master:
         answer = self._send_to_leader("GET", path)
         return answer.json if answer.status == 200 else None
 
-    def leader(self) -> HttpServer:
+    def leader(self) -> HttpClient:
         """Find the leader, and return a new connection to it.
 
         Only the known masters are tried. Redirects are not followed, because they could send the credentials anywhere.

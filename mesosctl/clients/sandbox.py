@@ -17,10 +17,10 @@ from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.support.text import bracket_ipv6, printable
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, HttpServer
+from mesosctl.transport.http import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
-Connect = Callable[[str], HttpServer]
+Connect = Callable[[str], HttpClient]
 """Connects to the server with this URL."""
 
 AGENT_PORT = 5051
@@ -44,9 +44,9 @@ class Agents:
         self._masters = masters
         self._agent_port = agent_port
         self._urls: dict[str, str] = {}
-        self._servers: dict[str, HttpServer] = {}
+        self._servers: dict[str, HttpClient] = {}
 
-    def connect_to_agent(self, instance: Instance) -> HttpServer:
+    def connect_to_agent(self, instance: Instance) -> HttpClient:
         """Return the connection to the agent on which an instance runs."""
         if instance.agent not in self._urls:
             self._urls |= self._fetch_agent_urls()
@@ -90,7 +90,7 @@ class Tail:
     Call `last` for the lines at the end of the file, then `more` repeatedly for new lines, and finally `end`.
     """
 
-    def __init__(self, server: HttpServer, instance: Instance, name: str) -> None:
+    def __init__(self, server: HttpClient, instance: Instance, name: str) -> None:
         """`name` is the file's path in the sandbox."""
         self.instance = instance
         self._server = server

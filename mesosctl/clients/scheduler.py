@@ -18,7 +18,7 @@ from typing import Any, Self
 
 from mesosctl.errors import MesosctlError
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 Json = dict[str, Any]
 PATH = "/api/v1/scheduler"
@@ -34,13 +34,13 @@ class TransientFramework:
     MesosctlError if none of the `masters` accepts the framework.
     """
 
-    def __init__(self, connect: Callable[[str], HttpServer], masters: Sequence[str], info: Json) -> None:
+    def __init__(self, connect: Callable[[str], HttpClient], masters: Sequence[str], info: Json) -> None:
         self._connect = connect
         self._masters = masters
         self._info = {**info, "failover_timeout": 0, "checkpoint": False}
         self._events: queue.SimpleQueue[Json] = queue.SimpleQueue()
         self._id: Json = {}
-        self._idle_servers: list[HttpServer] = []
+        self._idle_servers: list[HttpClient] = []
         """The connections of finished calls. Later calls reuse them, which saves the round trips of a TLS handshake."""
         self.leader = ""
         """The URL of the master that has accepted the subscription."""

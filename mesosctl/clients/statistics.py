@@ -21,7 +21,7 @@ import msgspec
 
 from mesosctl.clients.master import AgentUse, ContainerUse, HostAmount
 from mesosctl.errors import MesosctlError
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 Answer = TypeVar("Answer")
 INTERVAL_SECONDS = 1.0
@@ -48,7 +48,7 @@ class _System(msgspec.Struct, frozen=True):
     mem_total_bytes: float | None = None
 
 
-def measure_usage(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> dict[str, AgentUse]:
+def measure_usage(connect: Callable[[str], HttpClient], urls: Mapping[str, str]) -> dict[str, AgentUse]:
     """Return the usage of each agent that answers, by agent id. `urls` has the agents' URLs, also by agent id.
 
     Agents report only the total CPU time so far, so the statistics are sampled twice.

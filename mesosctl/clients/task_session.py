@@ -21,7 +21,7 @@ from typing import Any, NewType, Protocol
 
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 Json = dict[str, Any]
 ContainerId = NewType("ContainerId", Json)
@@ -137,7 +137,7 @@ class TaskAgent:
     connection.
     """
 
-    def __init__(self, connect: Callable[[], HttpServer], host: str) -> None:
+    def __init__(self, connect: Callable[[], HttpClient], host: str) -> None:
         self.connect = connect
         self.host = host
 

@@ -18,10 +18,10 @@ from mesosctl.clients import endpoints
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import DeclaredCluster, Host, Role
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 Json = dict[str, Any]
-Connect = Callable[[str], HttpServer]
+Connect = Callable[[str], HttpClient]
 """A function that connects to the agent at a URL with the operator's credentials. Several threads may call it."""
 
 PARALLEL = 32
@@ -106,7 +106,7 @@ def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host]
         return list(pool.map(ask, agents))
 
 
-def request_agent_json(server: HttpServer, host: str, method: str, path: str, body: object = None) -> Json:
+def request_agent_json(server: HttpClient, host: str, method: str, path: str, body: object = None) -> Json:
     """Send a request to an agent, and return the JSON object in its response.
 
     Raises NotFoundOnAgent for status 404, and MesosctlError for any other failure.

@@ -8,7 +8,7 @@ import socket
 from contextlib import closing, suppress
 
 from mesosctl.errors import MesosctlError
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 DEFAULT_SOCKET = "/var/run/docker.sock"
 AGENT_LABEL = "mesos.agent.work_dir"
@@ -33,7 +33,7 @@ def remove_containers(path: str, work_dir: str) -> None:
 
     Errors are ignored, since the engine may no longer be running.
     """
-    engine = HttpServer("http://docker", dial=lambda host, port: _connect(path))
+    engine = HttpClient("http://docker", dial=lambda host, port: _connect(path))
     query = {"all": "true", "filters": json.dumps({"label": [f"{AGENT_LABEL}={work_dir}"]})}
     with suppress(MesosctlError, ValueError), closing(engine):
         answer = engine.get("/containers/json", query)

@@ -31,7 +31,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.background import run_in_background
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.tasks.mesos.flags import agent_flags
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 LOG_SECONDS = 15.0
 """How long to wait for the task's first line of output."""
@@ -101,11 +101,11 @@ def probe_over(
 
     login = endpoints.find_login(cluster, Role.MASTER)
 
-    def connect(url: str) -> HttpServer:
+    def connect(url: str) -> HttpClient:
         # Each agent may have a password of its own. If `url` is a master's, `find_agent_login` returns the masters'
         # login.
         server_login = endpoints.find_agent_login(cluster, url)
-        return HttpServer(url, login=server_login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
+        return HttpClient(url, login=server_login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
 
     urls = [endpoints.build_service_url(cluster, host, Role.MASTER) for host in masters]
     framework_info = {
@@ -166,7 +166,7 @@ def _get_agent_address(agent: Agent) -> str:
     return agent.endpoint.rpartition(":")[0].strip("[]")
 
 
-def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpServer]) -> AgentProbe | None:
+def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpClient]) -> AgentProbe | None:
     """Wait until the task's stdout shows whether the task listens on its port.
 
     Returns None if the task listens, so that its port can be tested next. Otherwise returns the agent's final result:

@@ -1,8 +1,7 @@
 """The HTTP client that mesosctl uses for a cluster's own programs, such as Marathon and the Mesos master.
 
-Despite its name, the class `HttpServer` is the client. It stands for one remote server, and keeps one connection to
-that server open. It is built on `http.client`. The caller may supply a function that opens the socket, for example to
-tunnel through SSH.
+An `HttpClient` keeps one connection to one server open. It is built on `http.client`. The caller may supply a function
+that opens the socket, for example to tunnel through SSH.
 
 Proxy environment variables are ignored, because a cluster's hosts are not reached through a proxy. Certificates and
 their host names are always verified.
@@ -72,7 +71,7 @@ class HttpAnswer:
         return json.loads(self.body)
 
 
-class HttpServer:
+class HttpClient:
     """A client for the server at `http[s]://host[:port]`. It is not thread-safe."""
 
     def __init__(
@@ -84,7 +83,7 @@ class HttpServer:
         authorities: str = "",
         dial: Dial | None = None,
         advice: Mapping[str, str] | None = None,
-        renew: Callable[[], HttpServer | None] = lambda: None,
+        renew: Callable[[], HttpClient | None] = lambda: None,
     ) -> None:
         """Validate the URL and set up TLS. No connection is opened yet.
 
@@ -132,7 +131,7 @@ class HttpServer:
         """The server's `host:port`, for messages."""
         return f"{bracket_ipv6(self._host)}:{self._port}"
 
-    def duplicate(self) -> HttpServer:
+    def duplicate(self) -> HttpClient:
         """Return a client for the same server with its own connection, for use in another thread."""
         twin = copy.copy(self)
         twin._connection = None

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.support.polling import wait_until
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.chaos import tasks
 from tests.chaos.faults import DISK_AGENT, OTHER_AGENT, Fault, Site, place_wanderer
 from tests.chaos.report import Round, requests
@@ -34,7 +34,7 @@ def marathons(cluster: Cluster) -> dict[str, str]:
 
 def marathon(cluster: Cluster, without: str = "") -> MarathonClient:
     """`without`: the host that is not asked."""
-    return MarathonClient([HttpServer(url) for host, url in marathons(cluster).items() if host != without])
+    return MarathonClient([HttpClient(url) for host, url in marathons(cluster).items() if host != without])
 
 
 def one_round(site: Site, fault: Fault) -> Round:

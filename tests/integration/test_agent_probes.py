@@ -13,7 +13,7 @@ from mesosctl.inspection import probe_tasks
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_over
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.runtime import probe_names
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.integration.programs import Programs, Scheduler
 
 HOST = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.MASTER, Role.AGENT, Role.MARATHON}))
@@ -101,7 +101,7 @@ def test_a_full_or_drained_agent_is_not_probed_and_keeps_its_task(site):
     scheduler.launch("users", "sleep 600", cpus=2)
     scheduler.until("TASK_RUNNING")
     assert probe(site) == AgentProbe("h1", ProbeVerdict.NOT_PROBED, "it is full")
-    master = Master(HttpServer, [f"http://127.0.0.1:{site.master_port}"])
+    master = Master(HttpClient, [f"http://127.0.0.1:{site.master_port}"])
     master.deactivate(*master.agents())
     assert probe(site) == AgentProbe("h1", ProbeVerdict.NOT_PROBED, "it is drained")
     assert [task["state"] for each in site.state()["frameworks"] for task in each["tasks"]] == ["TASK_RUNNING"]

@@ -27,7 +27,7 @@ from mesosctl.resources.types import Command, File, Service
 from mesosctl.security import vault
 from mesosctl.tasks import STAGES, resources_of
 from mesosctl.tasks.common import zookeeper_logins
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.integration.zookeeper import ZooKeeper
 from tests.ports import SITE_PORTS, free_port
 from tests.waiting import eventually
@@ -164,7 +164,7 @@ def marathon(cluster: Cluster) -> MarathonClient:
     """Marathon as `mesosctl app` reaches it."""
     login, authorities = endpoints.find_login(cluster), endpoints.get_ca_certificates(cluster)
     return MarathonClient(
-        [HttpServer(url, login=login, authorities=authorities) for url in endpoints.list_marathon_urls(cluster)]
+        [HttpClient(url, login=login, authorities=authorities) for url in endpoints.list_marathon_urls(cluster)]
     )
 
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.state import Instance
     from mesosctl.inspection.apps.logs import TaskLogs
     from mesosctl.model import DeclaredCluster
-    from mesosctl.transport.http import HttpServer, Login
+    from mesosctl.transport.http import HttpClient, Login
 
 PASSWORD_VARIABLE = "MESOSCTL_PASSWORD"
 
@@ -161,7 +161,7 @@ class ClusterConnection(ClusterApis):
                 self._refreshed_cluster = reload()
             return self._refreshed_cluster
 
-    def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
+    def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpClient | None:
         """Return a new client for `url` if another operator has replaced the cluster's CA, or else None.
 
         The base class calls this method when a server's certificate is not trusted. `former` is the cluster with the
@@ -288,7 +288,7 @@ class ClusterConnection(ClusterApis):
             masters += endpoints.list_master_urls(self.cluster)
             port = self.cluster.mesos.agent.port
 
-        def connect(url: str) -> HttpServer:
+        def connect(url: str) -> HttpClient:
             if self.cluster and not login:
                 return self._connect_to_server(url, endpoints.find_agent_login(self.cluster, url))
             return self._connect_to_server(url, login)
@@ -345,7 +345,7 @@ class ClusterConnection(ClusterApis):
         """
         return self._mesos_login is not None and not self.mesos.has_logins()
 
-    def make_agent_client_factory(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
+    def make_agent_client_factory(self, instance: Instance, user: str | None) -> Callable[[], HttpClient]:
         """Return a function that creates HTTP clients for the agent that runs an instance. Raises MesosctlError.
 
         The requests go through the master if the master can forward them without revealing our password. Otherwise they
@@ -362,7 +362,7 @@ class ClusterConnection(ClusterApis):
                 login = endpoints.find_agent_login(self.cluster, url)
         return lambda: self._connect_to_server(url, login)
 
-    def make_agent_connector(self) -> Callable[[str], HttpServer]:
+    def make_agent_connector(self) -> Callable[[str], HttpClient]:
         """Return a function that creates a client for the agent at a URL.
 
         The password of `--user` is never sent to an agent.

@@ -14,7 +14,7 @@ from urllib.parse import quote, unquote
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.support.frozen import frozen
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 
 _MARATHON_PATH = re.compile(r"/v[012](/|$)|/(ping|metrics|logging)/?$")
 _HTTP_TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
@@ -92,7 +92,7 @@ def build_api_call(path: str, method: str | None, body: bytes | None, headers: S
     return ApiCall(method, target, body, all_headers)
 
 
-def choose_server(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
+def choose_server(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpClient:
     """Return the server for a request: a responding Marathon, or the leading master.
 
     `to` is "marathon" or "master". If `to` is None, the request's path decides. Raises MesosctlError if the server

@@ -20,7 +20,7 @@ from mesosctl.clients.errors import Exists, Locked, MarathonError, NotFound, Una
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpServer, Login
+from mesosctl.transport.http import HttpClient, Login
 from tests.ports import free_port
 from tests.unit.app_server import serving
 
@@ -59,7 +59,7 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
 class TestServer:
     def test_asks_with_body_query_and_login(self) -> None:
         with serving(fine) as asked:
-            server = HttpServer(f"{asked.url}/base/", login=Login("ops", "p@ss:word"))
+            server = HttpClient(f"{asked.url}/base/", login=Login("ops", "p@ss:word"))
             answer = server.request("POST", "/v2/apps", {"id": "ü"}, query={"force": "true", "embed": ["a", "b c"]})
             server.close()
         assert (answer.status, answer.json) == (200, {"fine": True})
@@ -71,18 +71,18 @@ class TestServer:
         for name in ("http_proxy", "HTTP_PROXY", "all_proxy"):
             monkeypatch.setenv(name, f"http://127.0.0.1:{free_port()}")
         with serving(fine) as asked:
-            assert HttpServer(asked.url).get("/").status == 200
+            assert HttpClient(asked.url).get("/").status == 200
 
     def test_reads_reconnect_after_a_closed_connection(self) -> None:
         with serving(fine, hang_up=True) as asked:
-            server = HttpServer(asked.url)
+            server = HttpClient(asked.url)
             assert [server.get("/").status for _ in range(3)] == [200, 200, 200]
             assert server.request("POST", "/", {}).status == 200
         assert len(asked.requests) == 4
 
     def test_a_change_is_sent_once(self) -> None:
         listener = socket.create_server(("127.0.0.1", 0))
-        server = HttpServer(f"http://127.0.0.1:{listener.getsockname()[1]}")
+        server = HttpClient(f"http://127.0.0.1:{listener.getsockname()[1]}")
         taken = []
 
         def serve() -> None:
@@ -113,7 +113,7 @@ class TestServer:
         with socket.socket() as reserved:
             reserved.bind(("127.0.0.1", 0))  # It does not listen, but keeps other programs from listening there.
             with pytest.raises(TransportError) as raised:
-                HttpServer(address.format(port=reserved.getsockname()[1])).get("/")
+                HttpClient(address.format(port=reserved.getsockname()[1])).get("/")
         assert raised.value.cause == cause
 
     def test_a_certificate_is_verified(self, certificate: Path) -> None:
@@ -121,29 +121,29 @@ class TestServer:
         context.load_cert_chain(certificate)
         with serving(fine, tls=context) as asked:
             with pytest.raises(TransportError) as raised:
-                HttpServer(asked.url).get("/")
+                HttpClient(asked.url).get("/")
             assert raised.value.cause == "certificate"
             with pytest.raises(TransportError) as raised:
-                HttpServer(asked.url.replace("127.0.0.1", "localhost"), ca_file=certificate).get("/")
+                HttpClient(asked.url.replace("127.0.0.1", "localhost"), ca_file=certificate).get("/")
             assert raised.value.cause == "certificate"
-            trusting = HttpServer(asked.url, ca_file=certificate)
+            trusting = HttpClient(asked.url, ca_file=certificate)
             assert trusting.get("/").json == {"fine": True}
             trusting.close()
 
     def test_tls_with_a_server_that_speaks_none(self) -> None:
         with serving(fine) as asked, pytest.raises(TransportError, match="https://"):
-            HttpServer(asked.url.replace("http", "https")).get("/")
+            HttpClient(asked.url.replace("http", "https")).get("/")
 
     @pytest.mark.parametrize("address", ["host:8080", "ftp://host", "http://", "http://host:port", "http://a:b@host"])
     def test_refuses_what_is_no_address(self, address: str) -> None:
         with pytest.raises(UsageError):
-            HttpServer(address)
+            HttpClient(address)
 
     def test_says_what_is_wrong_with_the_authorities(self, tmp_path: Path) -> None:
         empty = tmp_path / "empty.pem"
         empty.write_text("")
         with pytest.raises(MesosctlError, match="--ca-file"):
-            HttpServer("https://host", ca_file=empty)
+            HttpClient("https://host", ca_file=empty)
 
 
 class TestMarathon:
@@ -174,7 +174,7 @@ class TestMarathon:
     )
     def test_refusals(self, status: int, body: Any, kind: type[Exception], said: list[str]) -> None:
         with serving(lambda *_: (status, body)) as asked, pytest.raises(kind) as raised:
-            MarathonClient([HttpServer(asked.url)]).create({"id": "/x"})
+            MarathonClient([HttpClient(asked.url)]).create({"id": "/x"})
         assert all(words in str(raised.value) for words in said), str(raised.value)
 
     def test_a_refusal_has_its_exit_code(self) -> None:
@@ -186,7 +186,7 @@ class TestMarathon:
             serving(lambda *_: (200, {"apps": [{"id": "/a"}]})) as good,
         ):
             down = f"http://127.0.0.1:{free_port()}"
-            marathon = MarathonClient([HttpServer(down), HttpServer(lost.url), HttpServer(good.url)])
+            marathon = MarathonClient([HttpClient(down), HttpClient(lost.url), HttpClient(good.url)])
             assert [app.id for app in marathon.apps()] == ["/a"]
             assert marathon.url == good.url
             marathon.apps(id="a", label="x==y", embed=["tasks"])
@@ -195,7 +195,7 @@ class TestMarathon:
         assert good.requests[-1][1] == "/v2/apps?id=a&label=x%3D%3Dy&embed=apps.tasks"
 
     def test_tells_of_the_first_where_all_are_down(self) -> None:
-        servers = [HttpServer(f"http://127.0.0.1:{free_port()}") for _ in range(2)]
+        servers = [HttpClient(f"http://127.0.0.1:{free_port()}") for _ in range(2)]
         with pytest.raises(TransportError, match=servers[0].name):
             MarathonClient(servers).apps()
 
@@ -206,7 +206,7 @@ class TestMarathon:
             return 200, {"version": "v2", "deploymentId": "d2"}
 
         with serving(route) as asked:
-            marathon = MarathonClient([HttpServer(asked.url)])
+            marathon = MarathonClient([HttpClient(asked.url)])
             made = marathon.create({"id": "/a"})
             assert (made.id, made.version) == ("d1", "v1")
             assert marathon.update("/a b", {"cpus": 1}, force=True).id == "d2"
@@ -221,13 +221,13 @@ class TestMarathon:
 
     def test_something_else_than_a_marathon(self) -> None:
         with serving(lambda *_: (200, b"<html>")) as asked, pytest.raises(MarathonError, match="is it a Marathon"):
-            MarathonClient([HttpServer(asked.url)]).apps()
+            MarathonClient([HttpClient(asked.url)]).apps()
 
     def test_an_answer_of_another_form_is_an_error_that_names_the_field(self) -> None:
         answer = {"apps": [{"id": "/a", "tasks": 3}]}
         with serving(lambda *_: (200, answer)) as asked, pytest.raises(MarathonError, match=r"cannot be read: .*tasks"):
-            MarathonClient([HttpServer(asked.url)]).apps()
+            MarathonClient([HttpClient(asked.url)]).apps()
 
     def test_a_refused_password_is_told_from_a_missing_login(self) -> None:
         with serving(lambda *_: (401, b"")) as asked, pytest.raises(MarathonError, match="the password is wrong"):
-            MarathonClient([HttpServer(asked.url, login=Login("ops", "old"))]).apps()
+            MarathonClient([HttpClient(asked.url, login=Login("ops", "old"))]).apps()

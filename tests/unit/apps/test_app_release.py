@@ -40,7 +40,7 @@ from mesosctl.shared.marathon_model.kept_label import sizes_before
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes, volume_violations, with_kept_volumes
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 from mesosctl.support.text import printable
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.app_server import serving
 from tests.unit.apps.answers import (
     BEGUN,
@@ -368,8 +368,8 @@ def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
         return (200, answer) if answer else (403, {"message": "The master does not know this login"})
 
     with serving(route) as asked:
-        agents: Any = SimpleNamespace(connect_to_agent=lambda instance: HttpServer(asked.url))
-        logs = TaskLogs(MarathonClient([HttpServer(asked.url)]), lambda: agents)
+        agents: Any = SimpleNamespace(connect_to_agent=lambda instance: HttpClient(asked.url))
+        logs = TaskLogs(MarathonClient([HttpClient(asked.url)]), lambda: agents)
         (listed,) = logs.list_sources("/web")
         assert logs.open_file("/web", listed.task, "stdout").last(5) == ["hi"]
         del answers["/state"]

@@ -13,7 +13,7 @@ from mesosctl.clients.sandbox import CHUNK_BYTES, Agents, SandboxError, Tail
 from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inventory.load import load_inventory
-from mesosctl.transport.http import HttpServer, Login
+from mesosctl.transport.http import HttpClient, Login
 from tests.unit.app_server import serving
 
 TASK = "web.instance-c7357586-8a90-4769-ab5c-96adb30d5f5c._app.1"
@@ -54,14 +54,14 @@ class TestTail:
         agent = Agent()
         agent.files["/box/stdout"] = text.encode()
         with serving(agent) as asked:
-            tail = Tail(HttpServer(asked.url), instance(), "stdout")
+            tail = Tail(HttpClient(asked.url), instance(), "stdout")
             assert tail.last(count) == text.splitlines()[-count:]
             assert tail.more() == tail.end() == []
 
     def test_what_is_added(self) -> None:
         agent = Agent()
         with serving(agent) as asked:
-            tail = Tail(HttpServer(asked.url), instance(), "stdout")
+            tail = Tail(HttpClient(asked.url), instance(), "stdout")
             assert tail.last(10) == []  # it is not there yet
             agent.files["/box/stdout"] = b"one\ntw" + "ö".encode()[:1]
             assert tail.more() == ["one"]
@@ -84,11 +84,11 @@ class TestTail:
         agent = Agent(executor, group)
         agent.files[path] = b"found\n"
         with serving(agent) as asked:
-            assert Tail(HttpServer(asked.url), instance(), "stdout").last(1) == ["found"]
+            assert Tail(HttpClient(asked.url), instance(), "stdout").last(1) == ["found"]
 
     def test_no_sandbox(self) -> None:
         with serving(Agent()) as asked, pytest.raises(SandboxError, match="no sandbox for other"):
-            Tail(HttpServer(asked.url), instance("other"), "stdout").last(1)
+            Tail(HttpClient(asked.url), instance("other"), "stdout").last(1)
 
     @pytest.mark.parametrize(
         ("status", "body", "said"),
@@ -96,20 +96,20 @@ class TestTail:
     )
     def test_an_agent_that_does_not_answer(self, status: int, body: bytes, said: str) -> None:
         with serving(lambda *_: (status, body)) as asked, pytest.raises(SandboxError, match=said):
-            Tail(HttpServer(asked.url), instance(), "stdout").last(1)
+            Tail(HttpClient(asked.url), instance(), "stdout").last(1)
 
 
 class TestAgents:
     def test_agent_addresses_come_from_the_leading_master(self) -> None:
         slaves = {"slaves": [{"id": "S1", "pid": "slave(1)@127.0.0.9:5999"}, {"id": "S2"}]}
         with serving(lambda *_: (307, b"")) as follower, serving(lambda *_: (200, slaves)) as leader:
-            agents = Agents(HttpServer, ["http://127.0.0.1:1", follower.url, leader.url])
+            agents = Agents(HttpClient, ["http://127.0.0.1:1", follower.url, leader.url])
             assert agents.connect_to_agent(instance()).url == "http://127.0.0.9:5999"
             assert agents.connect_to_agent(instance()) is agents.connect_to_agent(instance())
         assert len(leader.requests) == 1
 
     def test_without_a_master(self) -> None:
-        agents = Agents(HttpServer, [], agent_port=5999)
+        agents = Agents(HttpClient, [], agent_port=5999)
         assert agents.connect_to_agent(instance(host="::1")).url == "http://[::1]:5999"
 
 

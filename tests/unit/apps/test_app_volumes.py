@@ -18,7 +18,7 @@ from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.tasks.mesos.flags import agent_flags
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.agent_bench import Bench, task
 from tests.unit.app_server import serving
 
@@ -85,7 +85,7 @@ def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: P
     )
     with serving(lambda *_: (200, {})) as empty, serving(lambda *_: (503, b"recovering")) as busy:
         urls = {"http://10.0.0.2:5051": empty.url, "http://10.0.0.3:5051": busy.url}
-        first, second = ask_agents(load_inventory(inventory), lambda url: HttpServer(urls[url]))
+        first, second = ask_agents(load_inventory(inventory), lambda url: HttpClient(urls[url]))
     assert (first.host, first.error) == ("a1", None)
     assert second.error
     assert (second.error.where, second.error.what) == ("a2", "the agent refuses /state: recovering")

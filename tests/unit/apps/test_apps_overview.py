@@ -12,7 +12,7 @@ from mesosctl.clients import statistics
 from mesosctl.clients.master import Master
 from mesosctl.inspection.apps.overview import Overview, filter_tasks, sort_rows
 from mesosctl.inventory.load import load_inventory
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.app_server import serving
 
 UUID = "03d7a19b-0000-0000-0000-000000000000"
@@ -64,7 +64,7 @@ ANSWERS = {
 def overview(tmp_path: Path) -> Iterator[Overview]:
     (inventory := tmp_path / "inventory.yaml").write_text(INVENTORY)
     with serving(lambda _, path, *rest: (200, ANSWERS[path.partition("?")[0]])) as master:
-        yield Overview(Master(HttpServer, [master.url]), load_inventory(inventory))
+        yield Overview(Master(HttpClient, [master.url]), load_inventory(inventory))
 
 
 def test_agents_are_compared_with_the_inventory(overview: Overview) -> None:
@@ -108,5 +108,5 @@ def test_apaches_agents_are_measured_by_their_tasks(monkeypatch: pytest.MonkeyPa
         return (200, routes[path]) if path in routes else (404, {})
 
     with serving(answer) as server:
-        (node,) = Overview(Master(HttpServer, [server.url]), None, lambda url: HttpServer(server.url)).list_agent_rows()
+        (node,) = Overview(Master(HttpClient, [server.url]), None, lambda url: HttpClient(server.url)).list_agent_rows()
     assert (node.cpus.used_percent, node.mem.used_percent, node.disk.used) == (25, 50, None)

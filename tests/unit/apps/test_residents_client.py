@@ -9,7 +9,7 @@ from aiohttp import web
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.residents import Residents
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.fake_server import play, served
 
 
@@ -22,7 +22,7 @@ def test_a_step_succeeds_if_it_ends_the_instance_and_so_has_no_answer():
 
     async def scenario():
         async with served("/{path:.*}/give-up", no_content) as port:
-            with closing(MarathonClient([HttpServer(f"http://127.0.0.1:{port}")])) as marathon:
+            with closing(MarathonClient([HttpClient(f"http://127.0.0.1:{port}")])) as marathon:
                 await asyncio.to_thread(Residents(marathon).give_up, "pinned.1", "h3")
 
     play(scenario)

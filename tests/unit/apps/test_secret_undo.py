@@ -8,7 +8,7 @@ import pytest
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretUndo
 from mesosctl.shared.marathon_model.answers.secrets import PreviousValue, SecretList, SecretStatus
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.app_server import serving
 
 
@@ -34,7 +34,7 @@ def test_only_a_secret_that_the_release_alone_rolls_out_is_restored() -> None:
         return (200, msgspec.to_builtins(secrets[0])) if written[-1] == "own" else (409, {"message": "changed"})
 
     with serving(answer) as server:
-        marathon = MarathonClient([HttpServer(server.url)])
+        marathon = MarathonClient([HttpClient(server.url)])
         rollbacks = SecretUndo.plan(marathon, ["/web"]).apply(marathon)
     assert {rollback.name: rollback.fate for rollback in rollbacks} == {
         "own": SecretFate.RESTORED,
@@ -47,4 +47,4 @@ def test_only_a_secret_that_the_release_alone_rolls_out_is_restored() -> None:
 @pytest.mark.parametrize("status", [403, 404, 422], ids=["may not list", "Apache's", "turned off"])
 def test_a_release_needs_no_secrets(status: int) -> None:
     with serving(lambda *_: (status, {"message": "no"})) as server:
-        assert SecretUndo.plan(MarathonClient([HttpServer(server.url)]), ["/web"]).secrets == ()
+        assert SecretUndo.plan(MarathonClient([HttpClient(server.url)]), ["/web"]).secrets == ()

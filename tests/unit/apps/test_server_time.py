@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl.cli.output.times import format_age
 from mesosctl.transport import server_time
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.app_server import serving
 
 LOCAL = 1_000_000_000
@@ -26,7 +26,7 @@ def stopped_clock(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_any_answer_tells_the_time() -> None:
     began = int(time.time())
     with serving(lambda *_: (200, {})) as asked:
-        server = HttpServer(asked.url)
+        server = HttpClient(asked.url)
         server.request("GET", "/")
         server.close()
     assert began <= server_time.now() <= time.time()

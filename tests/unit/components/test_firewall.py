@@ -29,7 +29,7 @@ from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import closing, edit, opening, rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.safety_checks.firewall import find_refusals
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests import needs
 
 INVENTORY = """\
@@ -255,7 +255,7 @@ def test_a_new_host_needs_the_firewalls_outside_the_limit(is_let_in: bool) -> No
 
 
 def test_a_rejected_request_suggests_ssh() -> None:
-    server = HttpServer("http://127.0.0.1:1", dial=Mock(side_effect=OSError(errno.EHOSTUNREACH, "No route to host")))
+    server = HttpClient("http://127.0.0.1:1", dial=Mock(side_effect=OSError(errno.EHOSTUNREACH, "No route to host")))
     with pytest.raises(MesosctlError) as raised:
         server.get("/")
     assert "--via-ssh" in str(raised.value.fix)

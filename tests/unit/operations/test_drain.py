@@ -19,7 +19,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.app_server import serving
 from tests.unit.operations.agents import AGENT, agent
 
@@ -247,7 +247,7 @@ def test_calls_follow_the_leader(monkeypatch):
             stack.enter_context(serving(lambda *_, name=name: (200 if name in leader else 307, {})))
             for name in ("first", "second")
         )
-        master = Master(HttpServer, [first.url, second.url])
+        master = Master(HttpClient, [first.url, second.url])
         master.agents()
         leader[0] = "second"
         master.deactivate(AGENT)
@@ -257,12 +257,12 @@ def test_calls_follow_the_leader(monkeypatch):
         with pytest.raises(MesosctlError, match="no master leads"):
             master.drain(AGENT)
     with pytest.raises(MesosctlError, match=r"(?s)no master responds.*--via-ssh"):
-        Master(HttpServer, [first.url]).agents()
+        Master(HttpClient, [first.url]).agents()
 
 
 def test_a_master_that_asks_for_a_password_says_so():
     with serving(lambda *_: (401, b"")) as asked, pytest.raises(MesosctlError, match="state import"):
-        Master(HttpServer, [asked.url]).agents()
+        Master(HttpClient, [asked.url]).agents()
 
 
 @pytest.mark.parametrize(
@@ -280,7 +280,7 @@ def test_the_agent_of_a_lost_host_is_found_wherever_the_master_has_it(slaves, un
         return 404 if view is None else 200, view
 
     with serving(route) as asked:
-        assert Master(HttpServer, [asked.url]).mark_gone(H3) is bool(gone)
+        assert Master(HttpClient, [asked.url]).mark_gone(H3) is bool(gone)
     assert [body["mark_agent_gone"]["agent_id"]["value"] for _, _, body in asked.requests if body] == gone
 
 

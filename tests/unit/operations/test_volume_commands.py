@@ -16,7 +16,7 @@ from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.recovery.restore import RestorePlan
 from mesosctl.operations.storage import kept_volumes
 from mesosctl.operations.storage.fill_cost import Fill, FillCost, estimate
-from mesosctl.transport.http import HttpServer
+from mesosctl.transport.http import HttpClient
 from tests.unit.app_server import serving
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 from tests.unit.operations.sample_volumes import UUID, agents, live, report, trashed
@@ -216,7 +216,7 @@ def test_an_agent_without_a_trash_still_reports_its_volumes():
     disk = {"name": "disk", "scalar": {"value": 64}, "disk": {"persistence": {"id": live().id}}}
     state = {"reserved_resources_full": {"r": [disk]}}
     with serving(lambda _, path, __: (200, state) if path == "/state" else (404, b"")) as agent:
-        trash = Trash(cluster(), lambda url: HttpServer(agent.url))
+        trash = Trash(cluster(), lambda url: HttpClient(agent.url))
         [below], [beside] = trash.holdings_below(["/"]), trash.holdings_below(["/d"])
     assert ([each.path for each in below.volumes], below.retention, below.error) == ([live().path], 0, None)
     assert not beside.volumes

@@ -19,7 +19,7 @@ from mesosctl.model.vault import OPERATOR, fingerprint
 from mesosctl.operations.access import revocation
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import PASSWORDS, RECORD, RESOURCE_NAMES
-from mesosctl.transport.http import HttpServer, Login
+from mesosctl.transport.http import HttpClient, Login
 from tests.unit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
 GROWN = inventory(("a1", "a2"))
@@ -61,7 +61,7 @@ def serve_with(secrets, monkeypatch):
         answer = io.BytesIO(b'HTTP/1.0 200 OK\r\n\r\n{"apps": []}')
         return Mock(sendall=sent.append, makefile=lambda mode: answer)
 
-    monkeypatch.setattr(HttpServer, "_open_socket", handshake)
+    monkeypatch.setattr(HttpClient, "_open_socket", handshake)
     return sent
 
 

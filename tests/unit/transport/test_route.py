@@ -114,7 +114,7 @@ CONNECTING = {
     "Forwarder",
     "HTTPConnection",
     "HTTPSConnection",
-    "HttpServer",
+    "HttpClient",
     "KazooClient",
     "build_opener",
     "create_connection",
@@ -124,9 +124,9 @@ CONNECTING = {
     "urlopen",
 }
 MAY_CONNECT = {
-    ("clients/apis.py", "HttpServer"): "dials with Routes, unless --marathon has given a URL",
+    ("clients/apis.py", "HttpClient"): "dials with Routes, unless --marathon has given a URL",
     ("clients/zookeeper.py", "KazooClient"): "dials with Routes",
-    ("inspection/agent_probes.py", "HttpServer"): "dials with SshRoute",
+    ("inspection/agent_probes.py", "HttpClient"): "dials with SshRoute",
     ("inspection/probe_route.py", "Forwarder"): "sees the agents as the leading master does",
     ("inspection/probe_route.py", "dial_directly"): "only if sshd does not forward, and Routes allows it",
 }
