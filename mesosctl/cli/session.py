@@ -134,9 +134,9 @@ class Session(Events):
         return self.context.limit
 
     @property
-    def source(self) -> BundleSource | None:
-        """The archive of software that packages come from, or None if the hosts use their own repositories."""
-        return self.context.source
+    def bundle(self) -> BundleSource | None:
+        """The offline bundle that packages come from, or None if the hosts use their own repositories."""
+        return self.context.bundle
 
     def perform(
         self,

@@ -96,7 +96,7 @@ class ClusterReader:
     open_apis: Callable[[Cluster], ClusterApis] = open_apis_over_ssh
     survey: Survey = field(default_factory=Survey)
     opened_bundles: dict[Path, BundleSource] = field(default_factory=dict)
-    """The cache of offline bundles for the property `source`. All copies of this object share the cache."""
+    """The cache of offline bundles for the property `bundle`. All copies of this object share the cache."""
 
     # Copies for other hosts, or for another state of the cluster
 
@@ -167,11 +167,8 @@ class ClusterReader:
         return self.survey.unreachable
 
     @property
-    def source(self) -> BundleSource | None:
-        """The offline bundle that packages come from, or None if the hosts download packages from repositories.
-
-        An offline bundle is one file with all the software for hosts without internet access.
-        """
+    def bundle(self) -> BundleSource | None:
+        """The offline bundle that packages come from, or None if the hosts download packages from repositories."""
         path = self.cluster.bundle
         if not path:
             return None
@@ -325,7 +322,7 @@ class ClusterReader:
         return workflow.Inputs(
             survey=self.survey,
             accepted=self.accepted,
-            bundle=self.source,
+            bundle=self.bundle,
             defers_downloads=self.defers_downloads,
             makes_ssh_keys=self.makes_ssh_keys,
         )

@@ -67,7 +67,7 @@ def check_run(
     revert: bool,
     servers: Sequence[Host],
     accepted: Accepted,
-    source: BundleSource | None,
+    bundle: BundleSource | None,
     earlier: SafetyCheckResult | None,
 ) -> SafetyCheckResult:
     """Run the safety checks for these steps, and return their result.
@@ -80,8 +80,8 @@ def check_run(
     """
     checks = select_checks(steps, revert=revert)
     run.gather()
-    if source and not revert:
-        source.gather_packages(run, steps)
+    if bundle and not revert:
+        bundle.gather_packages(run, steps)
     _gather_extra_facts(run, checks)
 
     server_facts = run.facts_of(servers)

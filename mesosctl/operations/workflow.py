@@ -129,7 +129,7 @@ def check_and_prepare(
         revert=mode.revert,
         servers=other_servers,
         accepted=inputs.accepted,
-        source=inputs.bundle,
+        bundle=inputs.bundle,
         earlier=None if has_new_tarballs else survey.verdict,
     )
 

@@ -231,8 +231,8 @@ def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
         return
 
     # `implicit.may_be_due` guesses from the facts whether an upgrade is due. That guess does not work if the software
-    # comes from an offline bundle (`context.source`), where only a dry run can tell.
-    if not context.source and implicit.may_be_due(context.on(*context.cluster.hosts)):
+    # comes from an offline bundle, where only a dry run can tell.
+    if not context.bundle and implicit.may_be_due(context.on(*context.cluster.hosts)):
         refuse(refusals, context.accepted)
 
 

@@ -54,7 +54,7 @@ def check_hosts(context: ClusterReader, *, with_proxy: bool = True) -> Preflight
     Without `with_proxy`, the proxy is not tested, and no file is searched for other proxy settings. Nothing is changed.
     Raises KeyboardInterrupt after Ctrl-C.
     """
-    offline_bundle = context.source
+    offline_bundle = context.bundle
     with context.open_run() as run:
         # The proxy is tested before anything else uses it. A wrong password from every host could lock the account.
         trials = {}

@@ -114,9 +114,9 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         with context.open_run() as run:
             run.gather()
             upgrade.refuse_upgrade(run.cluster, run.facts)
-            # `context.source` is set if the packages come from an offline bundle. A bundle supplies only missing
-            # packages, and never newer versions of installed packages. So there is nothing to look up.
-            if not context.source:
+            # An offline bundle supplies only missing packages, and never newer versions of installed packages. So there
+            # is nothing to look up.
+            if not context.bundle:
                 packages = package_versions.query_hosts(
                     run, package_versions.choose_requested_versions(run, self.chosen_versions)
                 )

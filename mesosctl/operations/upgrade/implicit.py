@@ -78,9 +78,8 @@ def may_be_due(context: ClusterReader) -> bool:
         if path in RESOURCE_BY_RELEASE_PATH
     }
 
-    # `context.source` is set if the software comes from an offline bundle. The checksum of its release is not known
-    # until the run reads the bundle.
-    if not installed or context.source:
+    # The checksum of an offline bundle's release is not known until the run reads the bundle.
+    if not installed or context.bundle:
         return bool(installed)
 
     # Imported late, because the import would take a sixth of the start-up time of most commands.
