@@ -18,7 +18,6 @@ from mesosctl.runtime.resources.amounts import SCALAR_LIMIT, to_thousandths
 
 _Type = Offer.Operation.Type
 _MAX_FILE_NAME_BYTES = 255
-Problem = str | None
 
 
 def validate_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], framework: Framework) -> str | None:
@@ -60,7 +59,7 @@ def validate_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], frame
     return None
 
 
-def validate_operation(operation: Offer.Operation, framework: Framework | None, agent: RegisteredAgent) -> Problem:
+def validate_operation(operation: Offer.Operation, framework: Framework | None, agent: RegisteredAgent) -> str | None:
     """Return what is wrong with RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME, or None.
 
     `framework` is None if an operator requests the operation. In a framework's operation, the resources must have
@@ -85,7 +84,7 @@ def validate_operation(operation: Offer.Operation, framework: Framework | None, 
     return None
 
 
-def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> Problem:
+def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> str | None:
     """Validate a RESERVE, which creates dynamic reservations, or replaces the reservations listed in its `source`.
 
     A framework may reserve resources only for the role to which they were offered ("allocated"), and the framework must
@@ -125,7 +124,7 @@ def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | N
     return None
 
 
-def _validate_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
+def _validate_unreserve(unreserve: Offer.Operation.Unreserve) -> str | None:
     """Validate an UNRESERVE: each resource must be dynamically reserved, and must not be a persistent volume."""
     for resource in _parse_separately(unreserve.resources):
         if problem := _validate_dynamically_reserved(resource):
@@ -138,7 +137,7 @@ def _validate_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
     return None
 
 
-def _validate_create(create: Offer.Operation.Create, framework: Framework | None, agent: RegisteredAgent) -> Problem:
+def _validate_create(create: Offer.Operation.Create, framework: Framework | None, agent: RegisteredAgent) -> str | None:
     """Validate a CREATE of persistent volumes.
 
     Each volume needs an id that is unique within its role on the agent. A framework needs the SHARED_RESOURCES
@@ -169,7 +168,7 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
     return None
 
 
-def _validate_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent) -> Problem:
+def _validate_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent) -> str | None:
     """Validate a DESTROY: each volume must exist on the agent, and no task or executor may be using it."""
     if problem := _validate_volumes(destroy.volumes):
         return problem
@@ -181,7 +180,7 @@ def _validate_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent) 
     return None
 
 
-def _validate_grow(grow: Offer.Operation.GrowVolume) -> Problem:
+def _validate_grow(grow: Offer.Operation.GrowVolume) -> str | None:
     """Validate a GROW_VOLUME, which adds disk space to a persistent volume that is not shared."""
     for name, resource in (("volume", grow.volume), ("addition", grow.addition)):
         try:
@@ -206,7 +205,7 @@ def _validate_grow(grow: Offer.Operation.GrowVolume) -> Problem:
     return None
 
 
-def _validate_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
+def _validate_shrink(shrink: Offer.Operation.ShrinkVolume) -> str | None:
     """Validate a SHRINK_VOLUME, which takes some, but not all, of the disk space from a persistent volume.
 
     The volume must not be shared, belong to a resource provider, or be on a MOUNT disk.
@@ -234,7 +233,7 @@ def _validate_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
     return None
 
 
-def _validate_volumes(volumes: Iterable[Resource]) -> Problem:
+def _validate_volumes(volumes: Iterable[Resource]) -> str | None:
     """Require that each resource is a writable persistent volume on reserved disk, without a host path."""
     for volume in volumes:
         disk, resources = volume.disk, Resources.from_messages([volume])
@@ -255,7 +254,7 @@ def _validate_volumes(volumes: Iterable[Resource]) -> Problem:
     return None
 
 
-def _validate_dynamically_reserved(resource: Resources) -> Problem:
+def _validate_dynamically_reserved(resource: Resources) -> str | None:
     if all(kind.is_dynamically_reserved for kind, _ in resource.items()):
         return None
     return f"Resource {resource} is not dynamically reserved"

@@ -29,10 +29,8 @@ Linux does not start a program that has a longer variable. The limit is the kern
 the `=` and the final NUL.
 """
 
-Problem = str | None
 
-
-def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, offered: Resources) -> Problem:
+def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, offered: Resources) -> str | None:
     """Return what is wrong with a task in a LAUNCH operation, or None.
 
     The task must have either a command or a custom executor. The task and its executor together must fit into
@@ -69,7 +67,7 @@ def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, 
 
 def validate_task_group(
     tasks: Sequence[TaskInfo], executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent, offered: Resources
-) -> Problem:
+) -> str | None:
     """Return what is wrong with the tasks or the executor of a LAUNCH_GROUP operation, or None.
 
     The caller must have filled in the `executor` field of each task. The tasks and the executor together must fit into
@@ -115,9 +113,9 @@ def compute_executor_resources(executor: ExecutorInfo, framework: Framework, age
     return resources_of(executor.resources)
 
 
-def _validate_common_fields(task: TaskInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+def _validate_common_fields(task: TaskInfo, framework: Framework, agent: RegisteredAgent) -> str | None:
     """Run the checks that apply both to a single task and to a member of a task group, and return the first problem."""
-    checks: tuple[Callable[[], Problem], ...] = (
+    checks: tuple[Callable[[], str | None], ...] = (
         lambda: validate_id(task.task_id.value),
         lambda: _validate_unique_id(task, framework),
         lambda: _validate_agent_id(task, agent),
@@ -141,11 +139,11 @@ def _validate_common_fields(task: TaskInfo, framework: Framework, agent: Registe
     return None
 
 
-def _add_prefix(prefix: str, problem: Problem) -> Problem:
+def _add_prefix(prefix: str, problem: str | None) -> str | None:
     return f"{prefix}{problem}" if problem else None
 
 
-def _validate_unique_id(task: TaskInfo, framework: Framework) -> Problem:
+def _validate_unique_id(task: TaskInfo, framework: Framework) -> str | None:
     if task.task_id.value in framework.tasks:
         return f"Task has duplicate ID: {task.task_id.value}"
     if task.task_id.value in framework.unreachable:
@@ -153,13 +151,13 @@ def _validate_unique_id(task: TaskInfo, framework: Framework) -> Problem:
     return None
 
 
-def _validate_agent_id(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+def _validate_agent_id(task: TaskInfo, agent: RegisteredAgent) -> str | None:
     if task.agent_id.value == agent.id:
         return None
     return f"Task uses invalid agent {task.agent_id.value} while agent {agent.id} is expected"
 
 
-def _validate_durations(task: TaskInfo) -> Problem:
+def _validate_durations(task: TaskInfo) -> str | None:
     grace = task.kill_policy.grace_period if task.kill_policy else None
     if grace and grace.nanoseconds < 0:
         return "Task's 'kill_policy.grace_period' must be non-negative"
@@ -168,7 +166,7 @@ def _validate_durations(task: TaskInfo) -> Problem:
     return None
 
 
-def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> Problem:
+def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> str | None:
     """Require valid resources that are all allocated to one role.
 
     No resource name, such as `cpus`, may appear both as revocable and as non-revocable. `owner` is "Task" or "Executor"
@@ -198,7 +196,7 @@ def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_o
     return None
 
 
-def _validate_command(command: CommandInfo | None) -> Problem:
+def _validate_command(command: CommandInfo | None) -> str | None:
     """Validate the environment variables of a command.
 
     A variable of the type SECRET must have a secret and no value. Any other variable must have a value and no secret.
@@ -221,7 +219,7 @@ def _validate_command(command: CommandInfo | None) -> Problem:
     return None
 
 
-def _validate_variable(variable: Environment.Variable) -> Problem:
+def _validate_variable(variable: Environment.Variable) -> str | None:
     """Return why Linux could not start a program with this environment variable, or None.
 
     The result completes a sentence that begins with the variable's name. The result never contains the value, which may
@@ -247,11 +245,11 @@ def _validate_variable(variable: Environment.Variable) -> Problem:
     return None
 
 
-def _validate_secret(secret: Secret | None) -> Problem:
+def _validate_secret(secret: Secret | None) -> str | None:
     return None if secret and (secret.value or secret.reference) else "has a secret without a value"
 
 
-def _validate_container(container: ContainerInfo | None) -> Problem:
+def _validate_container(container: ContainerInfo | None) -> str | None:
     """Validate a container.
 
     A Docker container or a Docker image needs its `docker` field. A volume of the type SECRET needs a secret.
@@ -274,7 +272,7 @@ def _supports_limits(agent: RegisteredAgent) -> bool:
     return any(capability.type is AgentInfo.Capability.Type.TASK_RESOURCE_LIMITS for capability in agent.capabilities)
 
 
-def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> str | None:
     """Reject a task with secret environment variables if the agent is too old to support them.
 
     Such an agent would start the task without the variables. Agents have no capability that announces support for
@@ -290,7 +288,7 @@ def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> 
     return None
 
 
-def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> str | None:
     """Validate a task's resource limits, which let the task use more CPUs and memory than it has requested."""
     if not task.limits:
         return None
@@ -312,7 +310,7 @@ def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     return None
 
 
-def _validate_executor_type(executor: ExecutorInfo) -> Problem:
+def _validate_executor_type(executor: ExecutorInfo) -> str | None:
     """Require a command for a custom executor. Forbid a command, Docker or an image for the default executor."""
     if executor.type is ExecutorInfo.Type.DEFAULT:
         if executor.command is not None:
@@ -326,7 +324,7 @@ def _validate_executor_type(executor: ExecutorInfo) -> Problem:
     return None
 
 
-def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> str | None:
     """Validate the executor of a task or task group: its type, id, command, container, framework and resources.
 
     If an executor with this id already runs on the agent, the two definitions must be identical. Fields that this
@@ -360,7 +358,7 @@ def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: Regi
     return describe_unsupported_field(executor, place_of(executor.container), "ExecutorInfo")
 
 
-def _validate_group_member(task: TaskInfo) -> Problem:
+def _validate_group_member(task: TaskInfo) -> str | None:
     """Apply the additional rules for a task in a task group.
 
     The task cannot use Docker. The task may have resource limits only if it has its own cgroups, instead of sharing the
@@ -377,7 +375,7 @@ def _validate_group_member(task: TaskInfo) -> Problem:
     return None
 
 
-def _validate_minimum_resources(executor: ExecutorInfo) -> Problem:
+def _validate_minimum_resources(executor: ExecutorInfo) -> str | None:
     """Require that the executor of a task group has the minimum of CPUs and memory, and some disk."""
     resources = resources_of(executor.resources)
     for name, word, minimum in (("cpus", "CPUs", _MIN_EXECUTOR_CPUS), ("mem", "memory", _MIN_EXECUTOR_MEM_MB)):
