@@ -216,6 +216,11 @@ class Facts:
     """The host's copies of the cluster's member list, passwords and certificates."""
 
     @property
+    def is_new_host(self) -> bool:
+        """Whether mesosctl has not enabled any service on the host yet."""
+        return not self.enabled
+
+    @property
     def python(self) -> str:
         """Version of python3, "" if there is none."""
         if not self.pythons:

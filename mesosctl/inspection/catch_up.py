@@ -90,7 +90,7 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
     # The new folder has no secrets yet. If services are already installed, the secrets will be fetched from the hosts.
     # If the operator has imported secrets to rebuild the cluster, those will be used. In all other cases mesosctl will
     # generate new secrets, and the note warns of that.
-    is_installed = any(host_facts.enabled for host_facts in facts.values())
+    is_installed = not all(host_facts.is_new_host for host_facts in facts.values())
     if is_installed or folder.is_being_rebuilt(cluster, facts):
         return note
     return f"{note}. They will be new, unless you first run: mesosctl state import FILE"

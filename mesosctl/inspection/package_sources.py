@@ -48,7 +48,7 @@ def build_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str
     lacks_engine = host.has(Role.AGENT) and not facts.docker_engine.path
     needs_docker_repository = lacks_engine and find_engine_origin(cluster, facts) == "docker"
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.list_package_manager_variables(cluster)]
-    is_new = not facts.enabled
+    is_new = facts.is_new_host
 
     return {
         "manager": facts.package_manager or "",

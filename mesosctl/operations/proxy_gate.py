@@ -90,7 +90,7 @@ def check_changed_proxy_settings(
     failed_hosts = {name for problem in problems for name in problem.hosts}
     for name, results in trials.items():
         has_passed = name not in failed_hosts and not any(trial.result.is_failure for trial in results)
-        if has_passed and (always or not context.facts[name].enabled):
+        if has_passed and (always or context.facts[name].is_new_host):
             context.survey.may_disable_overrides.add(name)
 
     for hosts, trial in group_by_finding(trials):

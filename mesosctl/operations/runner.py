@@ -262,9 +262,8 @@ def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> Clus
     cache.refresh_from_servers(context.cluster, context.facts, Endpoints(context.cluster).is_routed_by_system_config)
 
     # `left_out` lists the default settings that are not applied because the cluster cannot support them. Print that
-    # list only while a host is new, which means that the host has no enabled services yet. Later, only `mesosctl check`
-    # and `mesosctl validate` print the list.
-    has_new_hosts = not all(facts.enabled for facts in context.facts.values())
+    # list only while a host is new. Later, only `mesosctl check` and `mesosctl validate` print the list.
+    has_new_hosts = any(facts.is_new_host for facts in context.facts.values())
     if operation.shows_left_out and has_new_hosts:
         for note in origins.describe_left_out(context.cluster.origins.left_out):
             context.events.warn(f"note: {note}")

@@ -104,7 +104,7 @@ def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
         message = f"{active_firewall}: bootstrap will open {rules.summarize_rules(missing)}"
         # Missing rules are normal before the first bootstrap. On an installed host, a missing rule may already block a
         # service.
-        is_installed = bool(facts.enabled)  # mesosctl has enabled some service
+        is_installed = not facts.is_new_host
         yield view.warning("firewall", message, "mesosctl bootstrap") if is_installed else view.ok("firewall", message)
     else:
         yield view.ok("firewall", f"{active_firewall} has the cluster's rules")

@@ -25,7 +25,7 @@ def _find_mount_problems(view: HostView) -> Iterator[Problem]:
     """Yield a result for each read-only mount, and for `noexec` where programs or tasks have to run."""
     # This maps each directory that mesosctl needs to the mount that contains the directory.
     mounts = view.facts.mounts
-    is_installed = bool(view.facts.enabled)  # mesosctl has enabled some service
+    is_installed = not view.facts.is_new_host
     for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
         # On an installed host this is only a warning: some sites make /usr writable only while they install software.
         report = view.warning if is_installed and point in ("/usr", "/usr/local", "/opt") else view.error

@@ -131,7 +131,7 @@ def _has_known_address(view: HostView, name: str) -> bool:
     too.
     """
     host = view.cluster.host(name)
-    return is_address(host.ip) or (name in view.facts_by_host and bool(view.facts_by_host[name].enabled))
+    return is_address(host.ip) or (name in view.facts_by_host and not view.facts_by_host[name].is_new_host)
 
 
 def _was_written_to_hosts_file(view: HostView, name: str) -> bool:
@@ -139,7 +139,7 @@ def _was_written_to_hosts_file(view: HostView, name: str) -> bool:
 
     This is assumed if both hosts are installed, because bootstrap writes the file before it enables any service.
     """
-    return bool(view.facts.enabled and name in view.facts_by_host and view.facts_by_host[name].enabled)
+    return not view.facts.is_new_host and name in view.facts_by_host and not view.facts_by_host[name].is_new_host
 
 
 def _check_own_ports(view: HostView) -> Iterator[Problem]:

@@ -138,4 +138,6 @@ def _describe_route(view: HostView) -> str:
 
     # Only a new host is tested without its older proxy settings, because its first bootstrap disables them.
     paths = [override.path for override in view.facts.proxy.overrides if override.path.startswith("/etc/apt/")]
-    return f"with the proxy settings of {paths[0]}" if paths and view.facts.enabled else "through the declared proxy"
+    if view.facts.is_new_host or not paths:
+        return "through the declared proxy"
+    return f"with the proxy settings of {paths[0]}"

@@ -59,7 +59,7 @@ class BootstrapPlan(Plan):
         """Return the ids of the resources that the dry run would change on hosts that are already set up."""
         if not (self.report and self.changes):
             return []
-        installed = {name for name, facts in self.changes[0].context.facts.items() if facts.enabled}
+        installed = {name for name, facts in self.changes[0].context.facts.items() if not facts.is_new_host}
         return [
             result.resource
             for name, host in self.report.hosts.items()
@@ -244,13 +244,12 @@ def describe_exposure(context: ClusterReader) -> str:
     facts = context.facts
     selected = [host.name for host in context.limit.hosts if host.roles and host.name in facts]
 
-    # `enabled` lists the cluster's services on a host, so it is empty on a new host.
-    if all(facts[name].enabled for name in selected):
+    if not any(facts[name].is_new_host for name in selected):
         return ""
 
     # Accepting `mesos-foreign` lets mesosctl take over a Mesos that was installed by hand. Such a cluster is not new.
     is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
-    is_new = not is_taken_over and not any(host_facts.enabled for host_facts in facts.values())
+    is_new = not is_taken_over and all(host_facts.is_new_host for host_facts in facts.values())
     return open_cluster.build_warning(context.cluster, is_new=is_new)
 
 
@@ -310,7 +309,7 @@ def _warn_of_unknown_names(context: ClusterReader) -> None:
     """
     cluster, facts = context.cluster, context.facts
     selected = facts.keys() & {host.name for host in context.limit.hosts}
-    joins_other_hosts = any(facts[name].enabled for name in facts.keys() - selected)
+    joins_other_hosts = any(not facts[name].is_new_host for name in facts.keys() - selected)
     if not (cluster.hosts_file and joins_other_hosts):
         return
 

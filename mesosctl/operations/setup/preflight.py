@@ -151,8 +151,7 @@ def _find_new_hosts(context: ClusterReader) -> list[str]:
     block the `bootstrap` of a running cluster.
     """
     selected = [host.name for host in context.limit.hosts]
-    # `facts.enabled` has the services that mesosctl has enabled on the host.
-    installed = {name for name, facts in context.facts.items() if facts.enabled}
+    installed = {name for name, facts in context.facts.items() if not facts.is_new_host}
     if not installed:
         return selected
     return [name for name in selected if name in context.facts and name not in installed]

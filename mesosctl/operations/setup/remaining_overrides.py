@@ -54,7 +54,7 @@ def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHos
     # A routine `bootstrap` does not repeat these warnings.
     switching = {host.name for group in proxy_gate.find_previous_proxies(context).values() for host in group}
     switching |= context.survey.may_disable_overrides
-    affected = [host for host in hosts if host.name in switching or not context.facts[host.name].enabled]
+    affected = [host for host in hosts if host.name in switching or context.facts[host.name].is_new_host]
     _warn_of_kept_exceptions(context, affected, facts)
     _warn_of_lost_exceptions(context, affected, facts)
     return remaining

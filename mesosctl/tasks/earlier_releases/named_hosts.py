@@ -72,7 +72,7 @@ def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     names_and_addresses = own_addresses(facts)
     if is_address(host.entry) or any(map(is_address, names_and_addresses)):
         return False
-    return host.entry in names_and_addresses if facts.identity.record else bool(facts.enabled)
+    return host.entry in names_and_addresses if facts.identity.record else not facts.is_new_host
 
 
 def _advertises_its_host_name(cluster: Cluster, host: Host) -> bool:

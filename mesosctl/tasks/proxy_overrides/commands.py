@@ -29,7 +29,7 @@ def allow_disabling(facts: Facts) -> Facts:
 
 def is_new_with_overrides(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether a host awaits its first `bootstrap`, and has older settings for that to disable."""
-    return not facts.enabled and bool(list_edits(cluster, host, allow_disabling(facts)))
+    return facts.is_new_host and bool(list_edits(cluster, host, allow_disabling(facts)))
 
 
 def list_edits(cluster: Cluster, host: Host, facts: Facts) -> list[FileEdit]:

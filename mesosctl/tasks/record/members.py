@@ -176,7 +176,9 @@ def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, st
     members = cluster.record.members if cluster.record else ()
     # Leave out hosts that have no service enabled by mesosctl. Such a host was reinstalled, and only shares its entry
     # with the recorded member.
-    by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
+    by_entry = {
+        host.entry: host for host in cluster.hosts if host.name not in facts or not facts[host.name].is_new_host
+    }
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
     pairs += find_successors(cluster, facts)
     return {member.name: host.name for member, host in pairs if not cluster.has_host(member.name)}

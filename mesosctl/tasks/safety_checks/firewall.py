@@ -24,7 +24,7 @@ def find_refusals(survey: SurveyedRun) -> Iterator[Problem]:
     if not (outside_facts and rules.is_managed(cluster)):
         return
 
-    new_hosts = [host for host in survey.hosts if host.name in survey.facts and not survey.facts[host.name].enabled]
+    new_hosts = [host for host in survey.hosts if host.name in survey.facts and survey.facts[host.name].is_new_host]
     blocking_servers: list[str] = []
     for server in identity.servers(cluster):
         if server.name not in outside_facts or not outside_facts[server.name].firewall.added:

@@ -38,7 +38,7 @@ def find_refusals(
     `unlisted_facts` has the facts of the dropped members that have answered. `leaving` names the members that the
     current command removes on purpose, as `mesosctl remove` does.
     """
-    if not cluster.record or not any(host.identity.record or host.enabled for host in facts.values()):
+    if not cluster.record or all(host.is_new_host and not host.identity.record for host in facts.values()):
         # Nothing is installed yet, or everything has been removed.
         return
 

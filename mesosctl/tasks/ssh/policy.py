@@ -76,7 +76,7 @@ def is_new_cluster(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether mesosctl has neither set up any of the hosts, nor given them an operator key."""
     if cluster.record and cluster.record.revision:
         return False
-    return not any(host.identity.record or host.enabled or host.ssh.operator_keys for host in facts.values())
+    return not any(host.identity.record or not host.is_new_host or host.ssh.operator_keys for host in facts.values())
 
 
 def _is_off_in_identity_files(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
