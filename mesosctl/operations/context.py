@@ -239,7 +239,7 @@ class ClusterReader:
         """
         with self._open_run(ApplyingRun) as run:
             run.gather()
-            workflow.run_stages(run, steps, Mode(write=False), cluster=cluster)
+            workflow.run_stages(run, steps, Mode(write=False), prepared_cluster=cluster)
         return run.report
 
     # Other questions to the cluster

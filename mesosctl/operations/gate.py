@@ -41,8 +41,7 @@ class SafetyCheckResult:
 
     inputs: Sequence[object]
     """The immutable objects that the result was computed from."""
-    survey: SurveyedRun
-    """The cluster, the hosts and the facts that the checks have examined."""
+    checked_run: SurveyedRun
     problems: Sequence[Problem]
 
     def was_computed_from(self, inputs: Sequence[object]) -> bool:
@@ -94,7 +93,7 @@ def check_run(
     if earlier and earlier.was_computed_from(inputs):
         result = earlier
     else:
-        survey = SurveyedRun(
+        checked_run = SurveyedRun(
             # `resolve_cluster` completes the cluster's description with the hosts' facts. Repeat that with the newest
             # facts. An earlier run of the same command may have changed what the servers store about the cluster, or
             # may have given hosts their certificates.
@@ -104,7 +103,8 @@ def check_run(
             servers=server_facts,
             changes_members=can_change_members,
         )
-        result = SafetyCheckResult(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
+        problems = safety_checks.run_checks(checks, checked_run)
+        result = SafetyCheckResult(inputs=inputs, checked_run=checked_run, problems=problems)
 
     refuse(result.problems, accepted)
     return result

@@ -157,10 +157,8 @@ def check_only(
         dependents = _check_plan(operation, plan, context, download=download)
         _announce_members(operation, plan, context)
 
-        # `verdict` is the latest result of the safety checks. `verdict.survey` holds the cluster and the facts that the
-        # checks examined.
         assert context.survey.verdict, "the operation has no steps that a safety check protects"
-        yield Checked(context=context, surveyed_run=context.survey.verdict.survey)
+        yield Checked(context=context, surveyed_run=context.survey.verdict.checked_run)
 
         _warn_of_losses(context, dependents)
         _warn_of_unmatched_ids(context)

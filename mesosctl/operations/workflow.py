@@ -77,20 +77,21 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
     Raises RefusedError if a safety check fails. In that case this run has not changed anything.
     """
     try:
-        cluster, facts = check_and_prepare(run, steps, mode, inputs)
+        prepared_cluster, facts = check_and_prepare(run, steps, mode, inputs)
         for name in inputs.survey.may_disable_overrides & run.facts.keys():
             run.facts[name] = allow_disabling(run.facts[name])
 
         # The hosts of ZooKeeper and the masters keep a record of the cluster's hosts and settings. Update that record
         # before any other change. A colleague with an older inventory then learns of the changes even if this run is
         # interrupted, and does not undo the changes by accident.
-        cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
+        components = _list_installed_components(steps, mode)
+        prepared_cluster = record.store_next_revision(run, prepared_cluster, facts, components, mode)
 
         if inputs.bundle and not mode.revert:
             steps = inputs.bundle.wrap_steps(steps)
         if counter := inputs.stage_counter:
-            run.announce_stages(counter.number_stages(run, steps[::-1] if mode.revert else steps, cluster))
-        run_stages(run, steps, mode, cluster=cluster)
+            run.announce_stages(counter.number_stages(run, steps[::-1] if mode.revert else steps, prepared_cluster))
+        run_stages(run, steps, mode, prepared_cluster=prepared_cluster)
     except KeyboardInterrupt:
         # Ctrl-C ends the run, but its caller still gets the report, so that the operator sees what was done.
         run.report.interrupted = True
@@ -135,30 +136,32 @@ def check_and_prepare(
 
     # Add the SSH keys, secrets and software that the components need. A run that writes stores new keys and secrets on
     # this machine before any host gets them.
-    checked = survey.verdict.survey  # the cluster and the facts that have passed the checks
-    cluster = prepare_cluster_for_run(checked, components, store=mode.write, makes_ssh_keys=inputs.makes_ssh_keys)
-    return cluster, checked.all_facts
+    checked_run = survey.verdict.checked_run
+    prepared_cluster = prepare_cluster_for_run(
+        checked_run, components, store=mode.write, makes_ssh_keys=inputs.makes_ssh_keys
+    )
+    return prepared_cluster, checked_run.all_facts
 
 
-def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: Cluster) -> None:
+def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, prepared_cluster: Cluster) -> None:
     """Apply one step after another, or with `mode.revert` undo the steps in reverse order. No safety check is made.
 
     A step begins when all hosts have finished the previous step. A host that fails takes no further step, and the other
-    hosts continue. `cluster` is the run's cluster plus the keys and software for these steps.
+    hosts continue. `prepared_cluster` is the run's cluster plus the keys and software for these steps.
     """
     # `run.mask` hides secrets in diffs and messages. If the cluster has got new SSH keys or a new vault, the mask must
     # hide those too.
-    if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
-        run.mask = Mask(cluster)
+    if (prepared_cluster.keys, prepared_cluster.vault) != (run.cluster.keys, run.cluster.vault):
+        run.mask = Mask(prepared_cluster)
 
     if mode.revert:
         for step in reversed(steps):
-            _apply_stage(run, run.alive, cluster, step, mode, is_last=step is steps[0])
+            _apply_stage(run, run.alive, prepared_cluster, step, mode, is_last=step is steps[0])
     else:
-        _run_stages_forwards(run, steps, mode, cluster)
+        _run_stages_forwards(run, steps, mode, prepared_cluster)
 
 
-def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cluster: Cluster) -> None:
+def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, prepared_cluster: Cluster) -> None:
     if not mode.write:
         # In a dry run, tell the operator which installed packages would be upgraded.
         package_removals.announce_upgrades(run)
@@ -183,20 +186,20 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
     for position, step in enumerate(steps):
         for hook in active_hooks:
             # A hook returns the cluster for the following stages, or None if the hook has failed.
-            prepared = hook.before(step.stage, cluster)
-            if not prepared:  # the hook could not do its work, so the remaining stages are not safe
+            after_hook = hook.before(step.stage, prepared_cluster)
+            if not after_hook:  # the hook could not do its work, so the remaining stages are not safe
                 return
-            cluster = prepared
+            prepared_cluster = after_hook
 
         # A single step needs no drift check, because applying a step makes the same comparison anyway.
-        hosts = drift.find_hosts_to_change(position, cluster) if len(steps) > 1 else run.alive
+        hosts = drift.find_hosts_to_change(position, prepared_cluster) if len(steps) > 1 else run.alive
         is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
         if hosts:
-            _apply_stage(run, hosts, cluster, step, mode, is_last=is_last)
+            _apply_stage(run, hosts, prepared_cluster, step, mode, is_last=is_last)
 
     for hook in active_hooks:
         if hook.has_work_after and not run.report.failed:
-            hook.after(cluster)
+            hook.after(prepared_cluster)
 
 
 def _apply_stage(

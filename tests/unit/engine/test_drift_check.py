@@ -71,7 +71,7 @@ class Hosts:
         cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members)
         with ApplyingRun(cluster, Mock(connect=self._connect), action="test") as run:
             run.facts = dict.fromkeys(NAMES, make_typical_facts("debian"))
-            workflow.run_stages(run, steps, mode, cluster=replace(cluster, **prepared))
+            workflow.run_stages(run, steps, mode, prepared_cluster=replace(cluster, **prepared))
         return run.report
 
     def _connect(self, host):
