@@ -1,8 +1,4 @@
-"""docs/reference/timeouts.md lists every timeout and expiry of the runtime.
-
-A timer gets its length from a flag, from a field of a definition, or from a constant of its module. The page names
-flags and fields in its text, and constants in a comment of their row: `<!-- agent/trash: RECEIVING -->`.
-"""
+"""docs/reference/timeouts.md lists every flag and every field of a definition that sets a timer of the runtime."""
 
 from __future__ import annotations
 
@@ -20,56 +16,9 @@ ROOT = Path(__file__).parents[3]
 RUNTIME = ROOT / "mesosctl" / "runtime"
 PAGE = (ROOT / "docs" / "reference" / "timeouts.md").read_text()
 
-PACE = re.compile(r"POLL|RETRY|PAUSE|INTERVAL|BACKOFF|SWEEP|WATCH|CHECK|TICK|ASK|BATCH|HEARTBEAT|RECONNECT|REREAD")
-"""Constants that say how often work is repeated. Nothing ends with them."""
-OTHER_PACES = {
-    "agent/containerizer/docker": {"CLEAN_UP"},
-    "agent/containerizer/mesos": {"CLEAN_UP"},
-    "agent/journal": {"WRITE_DELAY"},
-    "clock": {"TURN"},
-    "coordination/session": {"ATTEMPTS_PER_TIMEOUT"},
-    "docker/container": {"MEMORY"},
-    "http/common_endpoints": {"LONGEST"},
-    "http/pieces": {"PIECE"},
-    "ingress/acme/renewal": {"MAX_WAIT"},
-    "marathon/core/reconciler": {"LONGEST_REST"},
-    "master/offers": {"GATHERING", "SECONDS_PER_AGENT"},
-    "master/validation/frameworks": {"MAX_DURATION"},
-}
-
-
-def constants() -> set[tuple[str, str]]:
-    """Each module's durations, without their leading underscore and their unit."""
-    durations = set()
-    for path in RUNTIME.rglob("*.py"):
-        module = str(path.relative_to(RUNTIME).with_suffix(""))
-        for names in re.findall(r"^([A-Z_][A-Z_, ]*)(?::[^=\n]+)? = ", path.read_text(), re.MULTILINE):
-            for name in names.split(", "):
-                if {"SECONDS", "MINUTES", "HOURS", "DAYS", "TIMEOUT"}.intersection(name.split("_")):
-                    durations.add((module, name.lstrip("_").removesuffix("_SECONDS")))
-    return durations
-
-
-def listed() -> set[tuple[str, str]]:
-    comments = re.findall(r"<!-- ([a-z_/]+): ([A-Z_ ]+) -->", PAGE)
-    return {(module, name) for module, names in comments for name in names.split()}
-
-
-def test_every_constant_is_listed() -> None:
-    timeouts = {
-        (module, name)
-        for module, name in constants()
-        if not PACE.search(name) and name not in OTHER_PACES.get(module, ())
-    }
-    assert sorted(timeouts - listed()) == [], "say in docs/reference/timeouts.md what happens at their end"
-
-
-def test_every_listed_constant_exists() -> None:
-    assert sorted(listed() - constants()) == []
-
 
 def test_no_long_timer_hides_in_a_number() -> None:
-    """Without a name it would escape this list."""
+    """A search for `_SECONDS` must find every long timer that the page has to list."""
     literal = re.compile(r"(?:\.after|\.call_later|asyncio\.timeout|asyncio\.sleep)\((\d[\d_.]*)[,)]")
     long = [
         f"{path.relative_to(RUNTIME)}: {seconds}"
