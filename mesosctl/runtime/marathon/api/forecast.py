@@ -57,12 +57,11 @@ async def _fetch_agents(master: LeadingMaster, authorization: str | None) -> Seq
     """Ask the master for its agents. Return an empty sequence if the request fails."""
     headers = {hdrs.ACCEPT: "application/json", **({hdrs.AUTHORIZATION: authorization} if authorization else {})}
     url = master.url.with_path("/api/v1")
-    ssl = master.tls.context if master.tls else True  # True means aiohttp's default.
 
     try:
         async with (
             aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, raise_for_status=True) as session,
-            session.post(url, json={"type": "GET_AGENTS"}, allow_redirects=False, ssl=ssl) as answer,
+            master.request(session, "POST", url, json={"type": "GET_AGENTS"}) as answer,
         ):
             response = msgspec.json.decode(await answer.read(), type=Response, strict=False)
     except (aiohttp.ClientError, OSError, msgspec.MsgspecError):

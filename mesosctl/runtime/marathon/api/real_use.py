@@ -85,7 +85,7 @@ async def _fetch_agent_usage(
     try:
         async with (
             aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers) as session,
-            session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer,
+            master.request(session, "GET", url) as answer,
         ):
             # Report both statuses as 403. If Marathon answered with 401, a browser would forget the user's password for
             # Marathon.

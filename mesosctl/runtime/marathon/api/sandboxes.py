@@ -11,8 +11,8 @@ may read a sandbox.
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from typing import NamedTuple, Protocol
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from typing import Any, NamedTuple, Protocol
 
 import aiohttp
 import msgspec
@@ -38,6 +38,13 @@ class LeadingMaster(NamedTuple):
     url: URL
     """The URL at which Marathon itself reaches the master."""
     tls: Client | None
+
+    def request(
+        self, session: aiohttp.ClientSession, method: str, url: URL, **options: Any
+    ) -> AbstractAsyncContextManager[aiohttp.ClientResponse]:
+        """Send a request to the master. No redirect is followed, so the user's credentials go nowhere else."""
+        ssl = self.tls.context if self.tls else True  # True means aiohttp's default.
+        return session.request(method, url, allow_redirects=False, ssl=ssl, **options)
 
 
 class _Size(msgspec.Struct):
@@ -111,13 +118,9 @@ class _FileThroughMaster:
         """
         master, host = self._master, self._place.host
         url = master.url.with_path("/page/agents") / self._place.agent_id / "files" / action
+        url = url.with_query(path=self._path, **query)
 
-        async with self._session.get(
-            url.with_query(path=self._path, **query),
-            headers=headers,
-            allow_redirects=False,
-            ssl=master.tls.context if master.tls else True,
-        ) as answer:
+        async with master.request(self._session, "GET", url, headers=headers) as answer:
             if answer.status in (200, 206):
                 return await _read_at_most(answer, max_bytes)
             reason = (await _read_at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
@@ -182,7 +185,7 @@ class _FileAtAgent:
 async def _look_up_agent(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _ListedAgent:
     """Ask the master for the address of the task's agent. Raise a 404 error if that agent is not registered."""
     url = master.url.with_path("/slaves").with_query(slave_id=place.agent_id)
-    async with session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer:
+    async with master.request(session, "GET", url) as answer:
         listed = msgspec.json.decode(await _read_ok_body(answer, place.host), type=_Agents)
     for agent in listed.slaves:
         if agent.id == place.agent_id:

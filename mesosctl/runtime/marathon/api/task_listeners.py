@@ -33,7 +33,7 @@ async def fetch_task_listeners(
     try:
         async with (
             aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, raise_for_status=True) as session,
-            session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer,
+            master.request(session, "GET", url) as answer,
         ):
             return msgspec.json.decode(await answer.read(), type=ListenerList)
     except (aiohttp.ClientError, OSError, msgspec.MsgspecError):
