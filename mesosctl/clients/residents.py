@@ -180,7 +180,7 @@ class Residents:
         try:
             # Request the hold again before each poll, so that its lease does not expire while the task is stopping.
             resident = self.wait(
-                instance, _is_stopped_with_volumes, "stopped", renew=lambda: self.hold(instance, reason, LEASE_SECONDS)
+                instance, is_stopped_with_volumes, "stopped", renew=lambda: self.hold(instance, reason, LEASE_SECONDS)
             )
             with self._renew_in_background(resident, reason):
                 yield resident
@@ -338,7 +338,7 @@ def _can_return_to_original(resident: Resident) -> bool:
     return resident.awaits_first_start and resident.stopped
 
 
-def _is_stopped_with_volumes(resident: Resident) -> bool:
+def is_stopped_with_volumes(resident: Resident) -> bool:
     """Check whether the instance has no task, and its volumes exist."""
     return resident.stopped and resident.site is not None
 

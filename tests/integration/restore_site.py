@@ -48,10 +48,10 @@ POD = {
 KILLED_AFTER = """
 import os, sys
 from mesosctl.cli import main
-from mesosctl.operations.recovery.apps import refill
+from mesosctl.operations.backup import volumes
 
-fill = refill.fill_volume
-refill.fill_volume = lambda *arguments, **options: (fill(*arguments, **options), os._exit(9))
+fill = volumes.fill_volume
+volumes.fill_volume = lambda *arguments, **options: (fill(*arguments, **options), os._exit(9))
 main(sys.argv[1:])
 """
 """mesosctl, which dies once it has filled one volume."""

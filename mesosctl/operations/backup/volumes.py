@@ -10,7 +10,7 @@ An `OwnedVolume` is a volume as Marathon's state lists it, and a `StoredVolume` 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -414,13 +414,25 @@ class SavedData:
     def _fill_instance(self, instance: Resident, context: ClusterWriter) -> None:
         assert instance.site
         ids = {volume.path: volume.id for volume in instance.site.volumes}
-        for number, saved in enumerate(self.volumes):
-            if saved.instance != instance.id:
-                continue
-            volume, size = await_volume(context, ids[saved.path]), self.streams.size(number)
-            context.events.say(f"Filling {saved.app}: volume {saved.path} on {volume.host}")
-            with closing(self.streams.read(number)) as chunks, self.meter(saved.app, size) as on_progress:
-                fill_volume(context, volume, count_bytes(chunks, on_progress), is_trusted=True, size=size)
+        for saved in self.volumes:
+            if saved.instance == instance.id:
+                self.copy_into(context, await_volume(context, ids[saved.path]), saved, name=saved.path)
+
+    def copy_into(
+        self,
+        context: ClusterWriter,
+        volume: StoredVolume,
+        saved: SavedVolume,
+        *,
+        name: str,
+        watch: Callable[[Iterator[bytes]], Iterator[bytes]] = iter,
+    ) -> None:
+        """Replace the contents of `volume`, which its app calls `name`. The saved data passes through `watch`."""
+        index = self.volumes.index(saved)
+        size = self.streams.size(index)
+        context.events.say(f"Filling {saved.app}: volume {name} on {volume.host}")
+        with closing(self.streams.read(index)) as chunks, self.meter(saved.app, size) as on_progress:
+            fill_volume(context, volume, watch(count_bytes(chunks, on_progress)), is_trusted=True, size=size)
 
 
 def _make_placement_error(held: Sequence[Resident]) -> MesosctlError:

@@ -58,7 +58,7 @@ class BackedUpCluster(MovingCluster):
         monkeypatch.setattr(volume_users, "await_volume", self._await_volume)
         monkeypatch.setattr(refill, "await_volume", self._await_volume)
         monkeypatch.setattr(volume_reading, "read_volume", self.read_volume)
-        monkeypatch.setattr(refill, "fill_volume", self._fill)
+        monkeypatch.setattr("mesosctl.operations.backup.volumes.fill_volume", self._fill)
 
     def is_task_healthy(self, task_id):
         now = self.site.clock.now()

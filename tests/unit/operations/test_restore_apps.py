@@ -190,7 +190,7 @@ def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(monke
     app, client = saved_app(saved("a")), Mock(wait=lambda *_: resident("a", stopped=True))
     monkeypatch.setattr(refill, "Residents", lambda *_: client)
     monkeypatch.setattr(refill, "await_volume", lambda *_: stored("a"))
-    monkeypatch.setattr(refill, "fill_volume", fail)
+    monkeypatch.setattr("mesosctl.operations.backup.volumes.fill_volume", fail)
     streams = Mock(read=lambda number: (chunk for chunk in [b"rows"]))
     data = refill.SavedData(app.volumes, streams, hold_reason="")
     plan = refill.plan_refill(app, DB, users_of(resident("a")), is_new=False)

@@ -15,14 +15,14 @@ suspended resident keeps its volumes.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentTimeout
+from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentTimeout, is_stopped_with_volumes
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.kept_volumes import list_volume_names
@@ -30,7 +30,7 @@ from mesosctl.operations.backup.contents import SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData
 from mesosctl.operations.context import ClusterWriter
-from mesosctl.operations.storage.volume_data import await_volume, count_bytes, fill_volume
+from mesosctl.operations.storage.volume_data import await_volume
 from mesosctl.operations.storage.volume_moves import list_agent_hostnames
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SECONDS, VolumeUsers
 from mesosctl.shared.marathon_model.answers.residents import Resident
@@ -338,7 +338,7 @@ class Refill:
             for instance in with_volumes.values():
                 self._stop_instance(residents, instance)
             for saved_id, instance in with_volumes.items():
-                held[saved_id] = residents.wait(instance.id, _is_stopped_with_volumes, "stopped")
+                held[saved_id] = residents.wait(instance.id, is_stopped_with_volumes, "stopped")
                 if _get_volume_ids(held[saved_id]) != _get_volume_ids(instance):
                     raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
         return held
@@ -381,7 +381,7 @@ class Refill:
 
         try:
             with self._connect_residents(PLACING_SECONDS) as short_timeout_client:
-                return short_timeout_client.wait(instance.id, _is_stopped_with_volumes, "placed")
+                return short_timeout_client.wait(instance.id, is_stopped_with_volumes, "placed")
         except ResidentTimeout:
             raise MesosctlError(
                 f"no agent can take the volumes of {app}",
@@ -399,23 +399,11 @@ class Refill:
 
     def _fill_instance(self, saved: SavedInstance, instance: Resident) -> None:
         """Copy the data of a saved instance into the volumes of `instance`, and give it the saved host name."""
-        context, data = self._context, self._data
         volume_ids = _get_volume_ids(instance)
         for source in saved.volumes:
-            # The backup has one tar stream for each volume, in the order of `data.volumes`.
-            stream_index = data.volumes.index(source)
             name = self._plan.names[source.path]
-            volume = await_volume(context, volume_ids[name], self._find_inventory_name(instance))
-            size = data.streams.size(stream_index)
-            context.events.say(f"Filling {source.app}: volume {name} on {volume.host}")
-            with closing(data.streams.read(stream_index)) as chunks, data.meter(source.app, size) as on_progress:
-                fill_volume(
-                    context,
-                    volume,
-                    self._note_end_of_stream(count_bytes(chunks, on_progress)),
-                    is_trusted=True,
-                    size=size,
-                )
+            volume = await_volume(self._context, volume_ids[name], self._find_inventory_name(instance))
+            self._data.copy_into(self._context, volume, source, name=name, watch=self._note_end_of_stream)
 
         with self._connect_residents() as residents:
             residents.note_filled(instance.id)
@@ -472,7 +460,3 @@ class Refill:
 
 def _is_out_of_service(resident: Resident) -> bool:
     return resident.stopped or resident.unreachable
-
-
-def _is_stopped_with_volumes(resident: Resident) -> bool:
-    return resident.stopped and resident.site is not None
