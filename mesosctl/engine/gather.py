@@ -9,14 +9,12 @@ lines of the form `NONCE KEY VALUE`. The nonce is a random word that distinguish
 from __future__ import annotations
 
 import functools
-import importlib.resources
 import re
 import secrets
 import shlex
 import sys
 import time
 
-from mesosctl import facts
 from mesosctl.engine import deep_facts
 from mesosctl.engine.claim_conflicts import add_occupants
 from mesosctl.engine.failure_causes import make_connection_lost_error, make_lock_error
@@ -44,7 +42,12 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import Lock, assemble_program, without_comments, without_indentation
+from mesosctl.resources.program import (
+    Lock,
+    assemble_program,
+    read_compact_script,
+    without_indentation,
+)
 from mesosctl.resources.reader import LockWaitCallback, ignore_progress
 from mesosctl.tasks import ports
 from mesosctl.tasks.common import configuration_directory
@@ -165,9 +168,8 @@ def _build_facts_program(
 @functools.cache
 def _load_facts_script() -> str:
     """Return the `.sh` files of the package `facts` as one text, without comments and indentation."""
-    folder = importlib.resources.files(facts)
     names = ("host", "ownership", "firewall", *TOPICS, *_FINAL_SCRIPTS)
-    return without_indentation(without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in names)))
+    return without_indentation("".join(read_compact_script(f"facts/{name}.sh") for name in names))
 
 
 class FactsReader(PrintedValues):

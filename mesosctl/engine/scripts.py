@@ -6,8 +6,6 @@ the line `NONCE KEY VALUE`. The random nonce separates these lines from any othe
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
 import secrets
 import shlex
 from collections.abc import Callable, Mapping, Sequence
@@ -15,7 +13,7 @@ from typing import TypeVar
 
 from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.resources.program import assemble_program
+from mesosctl.resources.program import assemble_program, read_script
 
 TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
 """The definition of the shell function `tell`.
@@ -29,12 +27,7 @@ ValueCollector = TypeVar("ValueCollector", bound=PrintedValues)
 def render_script(name: str, variables: Mapping[str, str]) -> str:
     """Return the script at the path `name` in the mesosctl package, preceded by assignments of its `variables`."""
     head = "".join(f"{key}={shlex.quote(value)}\n" for key, value in variables.items())
-    return head + _read_script(name)
-
-
-@functools.cache
-def _read_script(name: str) -> str:
-    return importlib.resources.files("mesosctl").joinpath(name).read_text()
+    return head + read_script(name)
 
 
 def run_query(

@@ -6,7 +6,6 @@ listens on a port. It uses free resources that the master offers, so it never di
 
 from __future__ import annotations
 
-import importlib.resources
 import secrets
 import time
 from collections.abc import Iterator, Mapping
@@ -16,6 +15,7 @@ from typing import Any
 
 from mesosctl.clients.scheduler import TransientFramework
 from mesosctl.model import Host
+from mesosctl.resources.program import read_script
 from mesosctl.support.text import without_unprintable
 
 Json = dict[str, Any]
@@ -146,7 +146,7 @@ def _build_task_info(task: ProbeTask, offer: Json) -> Json | None:
 
     variables = {"PORT0": str(task.port), "ANY": "::" if ":" in task.host.address else "0.0.0.0"}
     command = {
-        "value": importlib.resources.files(__package__).joinpath("probe_task.sh").read_text(),
+        "value": read_script("inspection/probe_task.sh"),
         "environment": {"variables": [{"name": name, "value": value} for name, value in variables.items()]},
     }
     return {

@@ -270,6 +270,18 @@ def _describe_writer(writer: UserAccount | None) -> tuple[str, str]:
     return (f"{writer.uid}:{writer.gid}", writer.home) if writer else ("0:0", "")
 
 
+@functools.cache
+def read_script(path: str) -> str:
+    """Return the shell script at `path` in the package `mesosctl`, such as "tasks/proxy/ca.sh", byte for byte."""
+    return importlib.resources.files("mesosctl").joinpath(path).read_text()
+
+
+@functools.cache
+def read_compact_script(path: str) -> str:
+    """Return the script at `path` without its blank lines and comment lines, so that less has to be sent."""
+    return without_comments(read_script(path))
+
+
 def without_comments(script: str) -> str:
     """Return a script without its blank lines and comment lines.
 
@@ -289,8 +301,7 @@ def without_indentation(script: str) -> str:
 @functools.cache
 def _load_prelude() -> tuple[str, dict[str, str]]:
     """Return the prelude's top-level statements, and the definitions of its functions by name."""
-    folder = importlib.resources.files(__package__)
-    text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PRELUDE_FILES))
+    text = "".join(read_compact_script(f"resources/{name}.sh") for name in PRELUDE_FILES)
     return _FUNCTION.sub("", text), {match[1]: without_indentation(match[0]) for match in _FUNCTION.finditer(text)}
 
 

@@ -8,7 +8,6 @@ prints.
 from __future__ import annotations
 
 import base64
-import importlib.resources
 import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -16,6 +15,7 @@ from dataclasses import dataclass, field
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.resources.program import read_script
 from mesosctl.tasks.mesos.master import unpack_agents
 from mesosctl.tasks.proxy.tools import TOOLS
 
@@ -103,7 +103,7 @@ def make_survey_script(root: str = "") -> str:
     The placeholder `@PROXY_FILES@` in the script is replaced by the files in which the script looks for proxy settings.
     Tests pass a folder as `root`, which the script then treats as the root of the file system.
     """
-    text = importlib.resources.files(__package__).joinpath("survey.sh").read_text()
+    text = read_script("takeover/survey.sh")
     return f"root={shlex.quote(root)}\n{text.replace('@PROXY_FILES@', _list_proxy_files())}"
 
 

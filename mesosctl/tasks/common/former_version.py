@@ -14,15 +14,14 @@ The commands' shell code consists of the script `former_version.sh`, followed by
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
 from collections.abc import Iterable, Mapping, Sequence
 
 from mesosctl.facts import Facts
-from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.program import STATE_DIR, read_compact_script
 from mesosctl.resources.types import Archive, Block, Command, File, FileReverted, Link, Resource, SettingLine
 from mesosctl.templates.filters import sh
 
+_SCRIPT = "tasks/common/former_version.sh"
 BACKUP_DIR = f"{STATE_DIR}/former"
 NO_SERVICE = "-"
 """In the list of saved files, this marks a file that belongs to no particular service."""
@@ -53,7 +52,7 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
     # `NAME=VERSION` for each package.
     paths_with_services = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
-    script = f"wanted={sh(paths_with_services)} versions={sh(versions)}\n{_load_script()}"
+    script = f"wanted={sh(paths_with_services)} versions={sh(versions)}\n{read_compact_script(_SCRIPT)}"
     return Command(name="backup of the current version", check=f"{script}former_complete", apply=f"{script}former_keep")
 
 
@@ -68,7 +67,7 @@ def make_restore_commands(services: Sequence[str]) -> list[Command]:
     There is a command for each service, and a last command for the files that belong to no service. A service restarts
     if any of its files is restored.
     """
-    script = _load_script()
+    script = read_compact_script(_SCRIPT)
 
     def command(name: str, service: str, notify: tuple[str, ...]) -> Command:
         check = f"{script}former_is_back {sh(service)}"
@@ -90,10 +89,3 @@ def make_discard_command() -> Command:
         check=f"[ ! -e {BACKUP_DIR} ]",
         apply=f"rm -f {BACKUP_DIR}/paths && rm -rf {BACKUP_DIR}",
     )
-
-
-@functools.cache
-def _load_script() -> str:
-    """Return `former_version.sh` without its comments."""
-    text = importlib.resources.files(__package__).joinpath("former_version.sh").read_text()
-    return "".join(line for line in text.splitlines(keepends=True) if not line.lstrip().startswith("#"))

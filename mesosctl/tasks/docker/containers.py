@@ -4,18 +4,15 @@ The Docker tasks of an agent of Apache Mesos fail when the Docker engine restart
 `docker run`, and that process exits together with the daemon. If Docker's `live-restore` is on, the container then
 keeps running without a task, and still occupies its ports and volumes. Such a container is called a "stray".
 
-The shell functions are in `containers.sh`. `read_script` also loads the other shell files of this package.
+The shell functions are in `containers.sh`.
 """
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command, Resource
 from mesosctl.templates.filters import sh
 
@@ -29,7 +26,7 @@ def has_tasks_that_fail_on_restart(cluster: Cluster, host: Host) -> bool:
 
 def build_shell_functions(work_dir: str) -> str:
     """Return the functions of containers.sh, set up for the agent with this work directory."""
-    return f"work_dir={sh(work_dir)}\n{read_script('containers.sh')}"
+    return f"work_dir={sh(work_dir)}\n{read_compact_script('tasks/docker/containers.sh')}"
 
 
 def build_stray_listing(cluster: Cluster, host: Host) -> str:
@@ -58,9 +55,3 @@ def list_exited_container_cleanup(facts: Facts) -> list[Resource]:
         revert=f"{list_exited} | xargs -r {docker} rm >/dev/null",
     )
     return [cleanup]
-
-
-@functools.cache
-def read_script(name: str) -> str:
-    """Return the text of a shell file in this package, without its comments."""
-    return without_comments(importlib.resources.files(__package__).joinpath(name).read_text())

@@ -31,11 +31,11 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.program import STATE_DIR, read_compact_script
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.common.notes import make_note
-from mesosctl.tasks.docker import containers, daemon_json, restart
+from mesosctl.tasks.docker import daemon_json, restart
 from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
@@ -236,4 +236,4 @@ def _describe_setting(engine: DockerFacts) -> str:
 def _build_preamble(engine: DockerFacts) -> str:
     """Return the shell variables and functions that precede each call of a function in live_restore.sh."""
     variables = f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}"
-    return f"{variables}\n{restart.read_restart_script()}{containers.read_script('live_restore.sh')}"
+    return f"{variables}\n{restart.read_restart_script()}{read_compact_script('tasks/docker/live_restore.sh')}"

@@ -9,9 +9,7 @@ writes daemon.json, and makes a running daemon reload it.
 
 from __future__ import annotations
 
-import functools
 import hashlib
-import importlib.resources
 import json
 import re
 import shlex
@@ -25,7 +23,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.problems import Problem
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.settings import formats
@@ -112,7 +110,7 @@ def build_mirror_resources(cluster: Cluster, host: Host, facts: Facts) -> list[R
 
     preamble = (
         f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}\n"
-        f"{restart.read_restart_script()}{_read_mirror_script()}"
+        f"{restart.read_restart_script()}{read_compact_script('tasks/docker/mirrors.sh')}"
     )
     recorded = engine.own_mirrors or ()
     apply_variables = _build_mirror_variables(text, declared, recorded)
@@ -210,8 +208,3 @@ def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequen
 
 def _digest(text: str) -> str:
     return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
-
-
-@functools.cache
-def _read_mirror_script() -> str:
-    return without_comments(importlib.resources.files(__package__).joinpath("mirrors.sh").read_text())

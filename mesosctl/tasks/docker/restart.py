@@ -27,6 +27,7 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.docker import containers, daemon_json
@@ -60,7 +61,7 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
     wait_for_containers = AroundRestart(
         name="wait for the containers after Docker has restarted",
         check=f'{preamble}[ ! -e "$R" ]',
-        apply=f"{preamble}{containers.read_script('published_ports.sh')}release_ports; settle",
+        apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}release_ports; settle",
     )
     restart_steps = (
         _wrap_with_task_replacement(service, facts, preamble + containers.build_shell_functions(agent_work_dir))
@@ -89,9 +90,8 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
     empty.
     """
     is_ours = AGENT_SERVICE in facts.mesos.installed and AGENT_SERVICE not in facts.mesos.foreign_services
-    preamble += (
-        f"manager={facts.init} agent={AGENT_SERVICE if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
-    )
+    preamble += f"manager={facts.init} agent={AGENT_SERVICE if is_ours else ''}\n"
+    preamble += read_compact_script("tasks/docker/tasks_restart.sh")
     return [
         AroundRestart(name=TASKS_RESTART, check=f"{preamble}! due || tasks_held", apply=f"{preamble}hold_tasks"),
         service,
@@ -117,7 +117,7 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, survivors: str) -> l
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {survivors} keep running",
             check=f'{preamble}! due || {{ survives_restart && {{ [ "$w" = 0 ] || prepared; }}; }}',
-            apply=f"{preamble}{containers.read_script('published_ports.sh')}keep_containers && hold_ports",
+            apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}keep_containers && hold_ports",
         )
         return [keep]
 
@@ -140,4 +140,4 @@ def explain_unavailable_live_restore(engine: DockerFacts) -> str:
 
 def read_restart_script() -> str:
     """Return the shell functions of restart.sh."""
-    return containers.read_script("restart.sh")
+    return read_compact_script("tasks/docker/restart.sh")

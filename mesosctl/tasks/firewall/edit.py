@@ -6,17 +6,16 @@ commands.
 
 from __future__ import annotations
 
-import importlib.resources
 import shlex
 from collections.abc import Iterable
 
 from mesosctl.facts.firewall import FirewallRule
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 
 
 def read_functions() -> str:
     """Return the shell functions of edit.sh."""
-    return without_comments(importlib.resources.files("mesosctl").joinpath("tasks/firewall/edit.sh").read_text())
+    return read_compact_script("tasks/firewall/edit.sh")
 
 
 def build_program(function: str, rules: Iterable[FirewallRule]) -> str:

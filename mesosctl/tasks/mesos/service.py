@@ -10,7 +10,6 @@ as `/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/end
 
 from __future__ import annotations
 
-import importlib.resources
 import re
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -20,7 +19,7 @@ from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability, MesosKind
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks.common import configuration_directory, endpoint
 from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
@@ -201,7 +200,7 @@ def build_task_functions(facts: Facts) -> str:
     `agent_has_work` succeeds if the agent or any of its tasks is running. `end_agent` kills the agent and its tasks.
     Both functions use the work_dir that is now configured on the host, which may differ from the inventory's.
     """
-    script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
+    script = read_compact_script("tasks/mesos/end_tasks.sh")
     agent_work_dir = "".join(list_work_dirs(facts.mesos.agent))  # "" if no agent is configured
     return f"manager={facts.init} work_dir={sh(agent_work_dir)}\n{script}"
 

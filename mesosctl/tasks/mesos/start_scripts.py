@@ -6,9 +6,7 @@ again. The replacements are the scripts that ship with the bundled runtime.
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
-
+from mesosctl.resources.program import read_script
 from mesosctl.resources.types import File, FileReverted
 
 SCRIPTS = {
@@ -39,9 +37,9 @@ def install_scripts(prefix: str) -> list[File]:
     A script of Apache Mesos that is overwritten can be restored with `revert_scripts`.
     """
     return [
-        File(path=f"{prefix}/{LIBRARY}", content=_read_bundled_file(LIBRARY)),
+        File(path=f"{prefix}/{LIBRARY}", content=read_script(f"distribution/prefix/{LIBRARY}")),
         *(
-            File(path=f"{prefix}/{path}", content=_read_bundled_file(f"sbin/{name}"), mode="0755")
+            File(path=f"{prefix}/{path}", content=read_script(f"distribution/prefix/sbin/{name}"), mode="0755")
             for path, name in SCRIPTS.items()
         ),
     ]
@@ -52,8 +50,3 @@ def revert_scripts(prefix: str) -> list[FileReverted]:
     replaced.
     """
     return [FileReverted(path=f"{prefix}/{path}") for path in (*SCRIPTS, LIBRARY)]
-
-
-@functools.cache
-def _read_bundled_file(path: str) -> str:
-    return importlib.resources.files("mesosctl").joinpath(f"distribution/prefix/{path}").read_text()

@@ -5,10 +5,8 @@ dnf downloads a key that it lacks by itself, but it never downloads a renewed ve
 
 from __future__ import annotations
 
-import importlib.resources
-
 from mesosctl.model import Cluster
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.templates.filters import sh
@@ -20,6 +18,6 @@ def renew_signing_key(cluster: Cluster, name: str, *, address: str) -> Command:
     It does nothing on a host without gpg. The shell functions `outdated` and `renew` are in rpm_key.sh.
     """
     exports = "".join(f"export {variable}={sh(value)}\n" for variable, value in list_package_manager_variables(cluster))
-    functions = without_comments(importlib.resources.files(__package__).joinpath("rpm_key.sh").read_text())
+    functions = read_compact_script("tasks/packages/rpm_key.sh")
     preamble = f"{exports}address={sh(address)}\n{functions}"
     return Command(name=name, check=f'({preamble}[ -z "$(outdated)" ])', apply=f"({preamble}renew)")

@@ -10,13 +10,12 @@ file. That agent rereads the file each time it launches a task, and so needs no 
 from __future__ import annotations
 
 import functools
-import importlib.resources
 import json
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.common import proxy_url, runtime_programs
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
@@ -68,8 +67,7 @@ def read_shell_functions() -> str:
 
     That function compares the proxy variables of the running agent with the variables that a restart would give it.
     """
-    script = importlib.resources.files(__package__).joinpath("agent.sh").read_text()
-    return f"profile={PROFILE} agent_file={AGENT_PROXY_FILE}\n{without_comments(script)}"
+    return f"profile={PROFILE} agent_file={AGENT_PROXY_FILE}\n{read_compact_script('tasks/proxy/agent.sh')}"
 
 
 @once_per_cluster

@@ -7,16 +7,14 @@ tools read only the first certificate in a file.
 
 from __future__ import annotations
 
-import functools
 import hashlib
-import importlib.resources
 from shlex import quote
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.monitoring import alertmanager
 
@@ -31,7 +29,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return []
 
     anchors = {_anchor_name(pem): pem for pem in cluster.proxy.authorities}
-    preamble = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
+    preamble = f"names={quote(' '.join(anchors))}\n{read_compact_script('tasks/proxy/ca.sh')}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
     # `$names` lists the anchors that should exist. `is_as_declared` tests whether mesosctl's anchors in the store match
@@ -43,7 +41,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{preamble}is_as_declared",
         apply=f"{preamble}{write_anchors}update_store",
-        revert=f"names=\n{_read_shell_functions()}update_store",
+        revert=f"names=\n{read_compact_script('tasks/proxy/ca.sh')}update_store",
         revert_if='[ -e "$S/proxy-ca" ]',
         notify=_list_services_to_notify(cluster, host, facts),
         purpose=Purpose(Topic.ACCESS, "make all programs trust the proxy's CA" if anchors else distrust, distrust),
@@ -68,8 +66,3 @@ def _list_services_to_notify(cluster: Cluster, host: Host, facts: Facts) -> tupl
     if alertmanager.runs_on(cluster, host):
         readers.append(alertmanager.SERVICE)
     return tuple(readers)
-
-
-@functools.cache
-def _read_shell_functions() -> str:
-    return without_comments(importlib.resources.files(__package__).joinpath("ca.sh").read_text())

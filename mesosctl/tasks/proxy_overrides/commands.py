@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import base64
-import functools
 import hashlib
-import importlib.resources
 import shlex
 from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Purpose, Topic
-from mesosctl.resources.program import STATE_DIR, without_comments
+from mesosctl.resources.program import STATE_DIR, read_compact_script
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.proxy_overrides import edits
 from mesosctl.tasks.proxy_overrides.edits import FileEdit
@@ -98,14 +96,10 @@ def _build_preamble(edit: FileEdit) -> str:
         "interim_note": interim.format() if interim else "",
         "final_note": edit.note.format() if edit.note else "",
     }
-    return " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items()) + f"\n{_read_script()}"
+    assignments = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
+    return f"{assignments}\n{read_compact_script('tasks/proxy_overrides/commands.sh')}"
 
 
 def _encode(text: str) -> str:
     """Return a text in base64, because a file need not be in UTF-8."""
     return base64.b64encode(text.encode(errors="surrogateescape")).decode()
-
-
-@functools.cache
-def _read_script() -> str:
-    return without_comments(importlib.resources.files(__package__).joinpath("commands.sh").read_text())

@@ -11,14 +11,12 @@ The functions with `local` in their names skip files on network file systems.
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
 import re
 
 from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import Cluster
 from mesosctl.model.purpose import Purpose, Topic
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
@@ -81,9 +79,5 @@ def build_program(keys: str, *, is_thorough: bool) -> str:
 
 
 def _build_program_for_pattern(pattern: str, *, is_thorough: bool) -> str:
-    return f"{_load_functions()}keys={sh(pattern)} thorough={'1' if is_thorough else ''}\n"
-
-
-@functools.cache
-def _load_functions() -> str:
-    return ASK_SSHD + without_comments(importlib.resources.files(__package__).joinpath("accounts.sh").read_text())
+    functions = ASK_SSHD + read_compact_script("tasks/ssh/accounts.sh")
+    return f"{functions}keys={sh(pattern)} thorough={'1' if is_thorough else ''}\n"

@@ -10,12 +10,10 @@ if it restarts early, for instance after a reboot.
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
-
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF, ZooKeeperFacts
 from mesosctl.model import Cluster, Host
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
@@ -101,7 +99,8 @@ def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | 
         "id": str(host.zookeeper_id),
         "manager": facts.init,
     }
-    script = "".join(f"{name}={sh(value)}\n" for name, value in variables.items()) + _load_move_script()
+    script = "".join(f"{name}={sh(value)}\n" for name, value in variables.items())
+    script += read_compact_script("tasks/zookeeper/move.sh")
 
     return Command(
         name=_describe_move(cluster, facts, current),
@@ -133,10 +132,3 @@ def _describe_move(cluster: Cluster, facts: Facts, current: dict[str, str] | Non
     if not _keeps_owner(cluster, facts):
         changes.append(f"files from the user {get_data_owner(facts)} to {cluster.zookeeper.user}")
     return f"move of ZooKeeper's {', '.join(changes)}"
-
-
-@functools.cache
-def _load_move_script() -> str:
-    """Return `move.sh` without its comment lines."""
-    text = importlib.resources.files(__package__).joinpath("move.sh").read_text()
-    return "".join(line for line in text.splitlines(keepends=True) if not line.lstrip().startswith("#"))

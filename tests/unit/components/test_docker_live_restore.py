@@ -14,7 +14,8 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.tasks.docker import containers, daemon_json, engine, live_restore, restart
+from mesosctl.resources.program import read_compact_script
+from mesosctl.tasks.docker import daemon_json, engine, live_restore, restart
 
 SETTING = "live-restore in /etc/docker/daemon.json"
 OURS = DockerFacts(path="/usr/bin/dockerd", running=True, live_restore=True, has_own_live_restore=True)
@@ -83,7 +84,7 @@ class Host:
 
     def run(self, commands, *, arguments=()):
         """The shell stands for the daemon's process, so `arguments` are on that one's command line."""
-        live_restore = containers.read_script("live_restore.sh").replace("/run/systemd/system", ".")
+        live_restore = read_compact_script("tasks/docker/live_restore.sh").replace("/run/systemd/system", ".")
         script = f"""
             S=$PWD/state service=docker docker=$PWD/docker config=$PWD/daemon.json PATH=$PWD:$PATH
             {restart.read_restart_script()}{live_restore}

@@ -9,6 +9,7 @@ import pytest
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Host, Role
 from mesosctl.operations.dependents import after, docker_tasks, listing
+from mesosctl.resources.program import read_compact_script
 from mesosctl.tasks.docker import containers, restart
 
 DOCKER = """#!/bin/sh
@@ -34,7 +35,7 @@ def sh(tmp_path):
 
     def run(commands):
         script = f"""S=$PWD/state docker=$PWD/docker limit=60 manager=systemd agent=mesos-agent
-            {restart.read_restart_script()}{containers.build_shell_functions("/work/")}{containers.read_script("tasks_restart.sh")}
+            {restart.read_restart_script()}{containers.build_shell_functions("/work/")}{read_compact_script("tasks/docker/tasks_restart.sh")}
             daemon_pid() {{ echo 1; }}
             unit() {{ loaded=1 active=1; [ ! -e stop ] || active=; }}
             control() {{ echo "$2 $3" >>log; touch "$2"; }}
