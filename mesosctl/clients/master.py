@@ -20,6 +20,7 @@ import msgspec
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
+from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpClient
@@ -377,7 +378,7 @@ def find_agent_of_host(host: Host, agents: Sequence[Agent]) -> Agent | None:
 
 
 def is_agent_of_host(agent: Agent, host: Host) -> bool:
-    address = agent.endpoint.rpartition(":")[0].strip("[]")
+    address = strip_port(agent.endpoint)
     return host.address == address or agent.hostname in host.aliases
 
 

@@ -18,6 +18,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.frozen import frozen
 
@@ -230,7 +231,7 @@ def _parse_name_server(line: str) -> LocalNameServer:
     local, _, users = line.partition(" ")
     process = re.search(r'"([^"]*)",pid=(\d+)', users)
     program = f"{process[1]} (process {process[2]})" if process else "another program"
-    return LocalNameServer(local.rpartition(":")[0].strip("[]"), program)
+    return LocalNameServer(strip_port(local), program)
 
 
 def parse_ipv4(text: str) -> IPv4Address | None:

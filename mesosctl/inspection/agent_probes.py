@@ -28,6 +28,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.probe_route import SshRoute
 from mesosctl.inspection.probe_tasks import NAME, NEEDS, ProbeTask, launch
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.background import run_in_background
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.tasks.mesos.flags import agent_flags
@@ -163,7 +164,7 @@ def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> 
 
 
 def _get_agent_address(agent: Agent) -> str:
-    return agent.endpoint.rpartition(":")[0].strip("[]")
+    return strip_port(agent.endpoint)
 
 
 def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpClient]) -> AgentProbe | None:

@@ -22,6 +22,7 @@ from mesosctl.inventory.initial import GivenHost, choose_free_name, find_usual_l
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import Wrong
+from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.addresses import is_loopback
 from mesosctl.takeover import mesos, proxy, zookeeper
 from mesosctl.takeover.draft import Draft
@@ -281,7 +282,7 @@ def _find_mentioned_hosts(
             if not zk_address:
                 continue
             for server in zk_address.servers:
-                address_without_port = server.rpartition(":")[0].strip("[]") or server
+                address_without_port = strip_port(server) or server
                 yield address_without_port, Role.ZOOKEEPER, None, ""
 
 

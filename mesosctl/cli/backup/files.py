@@ -17,6 +17,7 @@ import msgspec
 
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.layout import show_list
+from mesosctl.cli.output.tasks_and_volumes import format_byte_size
 from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import View
@@ -137,7 +138,7 @@ class SaveView(View[S, BackupWritten]):
     def show_outcome(self, plan: S, outcome: BackupWritten) -> None:
         if kept := outcome.kept:
             echo(f"warning: the previous file was kept as {kept.path}, because {kept.reason}", err=True)
-        echo(f"Wrote {self.file} ({format_size(outcome.size)}). {self.next_step}")
+        echo(f"Wrote {self.file} ({format_byte_size(outcome.size)}). {self.next_step}")
 
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
         """Return the JSON fields that describe the file.
@@ -159,11 +160,6 @@ class SaveView(View[S, BackupWritten]):
         if plan.contents.data:
             fields["pauses"] = [asdict(pause) for pause in outcome.pauses] if outcome else []
         return fields
-
-
-def format_size(count: int) -> str:
-    """Return a number of bytes in MB or kB."""
-    return f"{count / 1e6:.1f} MB" if count >= 1e6 else f"{max(1, round(count / 1e3))} kB"
 
 
 def _read_passphrase(reference: str | None, *, twice: bool) -> Secret:

@@ -17,6 +17,7 @@ from mesosctl.runtime import agent_news, download_reports, needed_images
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.runtime.protocol.basics import Credential, FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
+from mesosctl.shared.host_and_port import strip_port
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model import Setup
 
@@ -180,7 +181,7 @@ def make_framework_info(flags: MarathonFlags, own_address: str, framework_id: st
         failover_timeout=flags.failover_timeout,
         checkpoint=flags.checkpoint,
         role=flags.mesos_role,
-        hostname=own_address.rpartition(":")[0].strip("[]"),
+        hostname=strip_port(own_address),
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own_address}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),

@@ -32,6 +32,7 @@ from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
 from mesosctl.runtime.stored_data import UnknownFormatError
+from mesosctl.shared.host_and_port import strip_port
 from mesosctl.shared.marathon_model import ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
 from mesosctl.shared.marathon_model.app_parser import AppForm
@@ -106,7 +107,7 @@ class System:
             "local_port_max": flags.local_port_max,
             "executor": flags.executor,
             # `own` is this Marathon's address, as `host:port`.
-            "hostname": context.leadership.own.rpartition(":")[0].strip("[]"),
+            "hostname": strip_port(context.leadership.own),
             "webui_url": flags.webui_url,
             "mesos_role": flags.mesos_role,
             "task_launch_timeout": flags.task_launch_timeout,
