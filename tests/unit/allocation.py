@@ -88,3 +88,12 @@ class Small:
             self.given.remove(allocation)
             rest = allocation.resources - Resources.parse(resources).allocated_to(allocation.role)
             self.allocator.recover_resources(allocation.framework_id, allocation.agent_id, rest)
+
+
+def sum_allocated(allocator: Allocator, role: str) -> Resources:
+    """Return the resources, offered or used, of the frameworks in a role and in the roles below it."""
+    held = Resources()
+    for agent in allocator._agents.values():
+        for resources in agent.used.values():
+            held += resources.filter(lambda kind: f"{kind.allocated or ''}/".startswith(f"{role}/"))
+    return held

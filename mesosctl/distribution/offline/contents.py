@@ -40,7 +40,6 @@ bundle if possible.
 MANIFEST = "manifest.json"
 INDICES = {"apt": "Packages", "dnf": "index.tar"}
 """The file name of the package index, for each package manager."""
-CHUNK = 1 << 20
 
 
 class BundledFile(msgspec.Struct, frozen=True):

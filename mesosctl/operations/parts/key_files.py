@@ -15,8 +15,7 @@ new key, such as a password.
 2. When every host accepts the new keys, `adopt_staged_keys` puts them in place of the present keys.
 3. The keys are installed again. The hosts forget the old public keys, and the masters get the new private nodes' key.
 
-If step 1 fails for a host, nothing is lost. Repeat the step, or call `discard_staged_keys` and install the keys from
-`read_keys`.
+If step 1 fails for a host, nothing is lost. Repeat the step.
 
 `mesosctl keys revoke` installs the result of `mark_all_replaced`, and then calls `remove_keys`. "Replaced" and
 "revoked" mean the same here. The hosts with ZooKeeper or a master remember such keys, so that they are never installed
@@ -301,13 +300,6 @@ def is_node_key(cluster: Cluster, facts: Mapping[str, Facts], line: str) -> bool
     if key not in map(extract_key, in_use):
         return False
     return key not in map(extract_key, list_revoked_keys(cluster).splitlines())
-
-
-def discard_staged_keys(cluster: Cluster) -> None:
-    state = ClusterState(cluster.state_dir)
-    with lock_state_folder(state):
-        for path in (state.operator_key, state.node_key):
-            _remove_key_pair(_successor_path(path))
 
 
 def remove_keys(cluster: Cluster) -> None:

@@ -27,11 +27,6 @@ class Rendered:
     mode: str
 
 
-def render_host(cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
-    """Return all files that the components write on a host, in the order in which `bootstrap` writes them."""
-    return [file for name in COMPONENT_NAMES for file in render_component(name, cluster, host, facts)]
-
-
 def render_all_hosts(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]]:
     """Return the files of each host, by host name.
 

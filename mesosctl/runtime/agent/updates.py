@@ -135,11 +135,6 @@ class StatusUpdates:
         for key in [key for key in self._streams if key[0] == framework_id.value]:
             self._stop_retrying(self._streams.pop(key))
 
-    def count_pending(self, framework_id: FrameworkID, task_id: TaskID) -> int:
-        """Return how many updates of a task are not acknowledged."""
-        stream = self._streams.get((framework_id.value, task_id.value))
-        return len(stream.waiting) if stream else 0
-
     def _send_again(self, stream: _Stream) -> None:
         if stream.waiting:
             self._stop_retrying(stream)

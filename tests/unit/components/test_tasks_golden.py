@@ -36,6 +36,11 @@ CASES = sorted(path.parent.name for path in GOLDEN.glob("*/inventory.yaml"))
 FAMILIES = ["debian", "redhat"]
 
 
+def render_host(cluster, host, facts) -> list[rendered.Rendered]:
+    """Return all files of a host, without the cache that `render_all_hosts` shares between hosts."""
+    return [file for name in rendered.COMPONENT_NAMES for file in rendered.render_component(name, cluster, host, facts)]
+
+
 @pytest.fixture(autouse=True)
 def _secrets(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GOLDEN_PASSWORD", "p@:/%&<'\"$ \\é")
@@ -75,7 +80,7 @@ def tree(case: str, family: str) -> dict[str, str]:
     cluster, facts = load(case), facts_of(family)
     found: dict[str, str] = {}
     for host in different_hosts(cluster):
-        for file in rendered.render_host(cluster, host, facts):
+        for file in render_host(cluster, host, facts):
             found[f"{family}/{host.name}{file.path}"] = file.content
         lines = []
         for stage in STAGES:
@@ -138,7 +143,7 @@ def test_shell_files_pass_shellcheck() -> None:
 def test_hosts_without_systemd_get_a_plain_script(init: str) -> None:
     cluster = load("guide")
     facts = dataclasses.replace(make_typical_facts("debian"), init=init)
-    paths = {file.path: file for file in rendered.render_host(cluster, cluster.hosts[0], facts)}
+    paths = {file.path: file for file in render_host(cluster, cluster.hosts[0], facts)}
     assert ("/etc/init.d/zookeeper" in paths) == (init == "script")
     assert ("/etc/systemd/system/zookeeper.service" in paths) == (init == "systemd")
     script = paths.get("/etc/init.d/zookeeper")
@@ -149,9 +154,7 @@ def test_hosts_without_systemd_get_a_plain_script(init: str) -> None:
 
 def test_environment_files_are_read_by_a_shell(tmp_path: Path) -> None:
     cluster = load("odd")
-    files = {
-        file.path: file for file in rendered.render_host(cluster, cluster.host("w1"), make_typical_facts("debian"))
-    }
+    files = {file.path: file for file in render_host(cluster, cluster.host("w1"), make_typical_facts("debian"))}
     for path in files:
         target = tmp_path / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -168,9 +171,7 @@ def test_environment_files_are_read_by_a_shell(tmp_path: Path) -> None:
 
 def test_marathon_gets_its_flags_and_shows_no_password(tmp_path: Path) -> None:
     cluster = load("odd")
-    files = {
-        file.path: file for file in rendered.render_host(cluster, cluster.host("w1"), make_typical_facts("debian"))
-    }
+    files = {file.path: file for file in render_host(cluster, cluster.host("w1"), make_typical_facts("debian"))}
     for path in ("/opt/marathon/bin/start-marathon", "/opt/marathon/conf/credentials.env"):
         target = tmp_path / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -266,16 +267,14 @@ def test_files_that_follow_from_the_roles_of_a_host(case: str) -> None:
             one, two = (rendered.render_component(component, cluster, each, facts) for each in (host, other))
             assert one == two, component
     assert rendered.render_all_hosts(cluster, facts) == {
-        host.name: rendered.render_host(cluster, host, facts) for host in cluster.hosts
+        host.name: render_host(cluster, host, facts) for host in cluster.hosts
     }
 
 
 def test_a_text_that_names_every_host_is_made_once() -> None:
     cluster, facts = load("guide"), make_typical_facts("debian")
     agents = [cluster.host(name) for name in ("a1", "a2")]
-    first, second = (
-        {file.path: file.content for file in rendered.render_host(cluster, host, facts)} for host in agents
-    )
+    first, second = ({file.path: file.content for file in render_host(cluster, host, facts)} for host in agents)
     naming = {path for path in first if all(host.address in first[path] for host in cluster.hosts)}
     assert naming >= {
         "/etc/hosts.block-hosts",
@@ -285,7 +284,7 @@ def test_a_text_that_names_every_host_is_made_once() -> None:
     }
     assert all(first[path] is second[path] for path in naming)
     smaller = dataclasses.replace(cluster, hosts=cluster.hosts[:-1])
-    for file in rendered.render_host(smaller, smaller.hosts[0], facts):
+    for file in render_host(smaller, smaller.hosts[0], facts):
         assert cluster.hosts[-1].address not in file.content, file.path
 
 

@@ -11,7 +11,7 @@ from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources, ResourcesError
-from tests.unit.allocation import Small, domain, framework_info, scalars
+from tests.unit.allocation import Small, domain, framework_info, scalars, sum_allocated
 from tests.unit.reservations import push_reservation
 
 ALL = "cpus:4;mem:4096"
@@ -81,8 +81,8 @@ def test_roles_compete_level_by_level() -> None:
         small.agent(str(agent), ALL)
     got = list(small.who().values())
     assert {name: got.count(name) for name in ("ab", "ac", "d")} == {"ab": 2, "ac": 2, "d": 4}
-    assert small.allocator.sum_allocated("a").scalar("cpus") == 16
-    assert small.allocator.sum_allocated("a/b").scalar("cpus") == 8
+    assert sum_allocated(small.allocator, "a").scalar("cpus") == 16
+    assert sum_allocated(small.allocator, "a/b").scalar("cpus") == 8
 
 
 def test_a_role_competes_with_the_roles_below_it() -> None:
@@ -361,7 +361,7 @@ def test_a_framework_that_goes_leaves_all_behind() -> None:
     small.cycle()
     small.allocator.remove_framework("f")
     assert small.allocator.available("a") == Resources.parse(ALL)
-    assert not small.allocator.sum_allocated("r")
+    assert not sum_allocated(small.allocator, "r")
     small.allocator.recover_resources("f", "a", Resources.parse(ALL).allocated_to("r"))
     small.framework("g", "r")
     assert small.who() == {"a": "g"}
@@ -376,7 +376,7 @@ def test_an_agent_that_goes_and_comes_with_its_tasks() -> None:
     small.allocator.remove_agent("a")
     assert small.cycle() == []
     small.allocator.add_agent("a", HOST, Resources.parse(ALL), {"f": task, "unknown": task})
-    assert small.allocator.sum_allocated("r").scalar("cpus") == 2
+    assert sum_allocated(small.allocator, "r").scalar("cpus") == 2
     assert small.cycle()[0][3] == "cpus:2; mem:2048"
     small.allocator.recover_resources("unknown", "a", task)
     small.allocator.remove_framework("f")
@@ -533,7 +533,7 @@ def test_a_limit_holds_over_agents_and_reservations() -> None:
     small.agent("2", ALL)
     small.framework("f", "r")
     small.cycle()
-    assert small.allocator.sum_allocated("r").quantities().to_floats() == {"cpus": 6, "mem": 6144}
+    assert sum_allocated(small.allocator, "r").quantities().to_floats() == {"cpus": 6, "mem": 6144}
     assert small.allocator.consumed_quota("r").to_floats() == {"cpus": 6, "mem": 6144}
 
 

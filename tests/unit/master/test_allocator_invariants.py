@@ -13,7 +13,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources
-from tests.unit.allocation import Small, framework_info
+from tests.unit.allocation import Small, framework_info, sum_allocated
 from tests.unit.reservations import push_reservation
 
 FRAMEWORKS = ["f1", "f2", "f3"]
@@ -233,7 +233,7 @@ class Life(RuleBasedStateMachine):
                 ),
                 Resources(),
             )
-            assert self.allocator.sum_allocated(role) == mine
+            assert sum_allocated(self.allocator, role) == mine
         consumed: dict[str, int] = defaultdict(int)
         for resources in self.held.values():
             for role, part in resources.select_unreserved().allocations().items():

@@ -11,6 +11,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.master.views.agents import make_full_agent_view
 from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.errors import Refusal
+from tests.unit.allocation import sum_allocated
 from tests.unit.master.operations import DYNAMIC, operation, perform, resource
 from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster, task
 
@@ -299,7 +300,7 @@ def test_a_shared_volume_serves_more_tasks_than_it_was_offered_to() -> None:
         uuid = cluster.update(name, "TASK_FINISHED")
         cluster.call("s1", "ACKNOWLEDGE", agent_id={"value": AGENT}, task_id={"value": name}, uuid=uuid)
     assert not framework.used
-    assert not cluster.master.state.allocator.sum_allocated("eng") or framework.offers
+    assert not sum_allocated(cluster.master.state.allocator, "eng") or framework.offers
     cluster.clock.advance(10)
     offered = cluster.master.state.offers[cluster.offer()].resources
     assert [amount for _, amount in offered.select_shared().items()] == [1]

@@ -310,12 +310,11 @@ class TestKeys:
             "replaced_keys",
         ]
 
-    def test_discard_and_remove(self, tmp_path: Path) -> None:
+    def test_removal_includes_the_staged_keys(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
         old = keys.ensure_keys(one)
-        keys.stage_rotation(one)
-        keys.discard_staged_keys(one)
         assert keys.adopt_staged_keys(one) == old
+        keys.stage_rotation(one)
         keys.remove_keys(one)
         assert list(one.state_dir.iterdir()) == []
         assert keys.read_keys(one).operator_public == ""

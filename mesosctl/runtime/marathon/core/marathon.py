@@ -449,7 +449,8 @@ class Marathon:
         *,
         force: bool = False,
         version: str | None = None,
-        restart: Iterable[str] = (),
+        restart: Collection[str] = (),
+        rolled_back: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
         by: str | None = None,
     ) -> Deployment:
@@ -462,7 +463,11 @@ class Marathon:
         Raise LockedError, TooManyDeploymentsError or ValidationError if the change is refused. Exceptions from `change`
         pass through.
         """
-        return self._update(change, force=force, version=version, restart=set(restart), kills=kills, by=by)
+        old = self._root
+        planned = self.plan_update(
+            old, change(old), version=version, restart=restart, rolled_back=rolled_back, kills=kills
+        )
+        return self.commit_update(planned, force=force, by=by)
 
     def cancel(self, deployment_id: str, *, force: bool = False, by: str | None = None) -> Deployment | None:
         """Cancel a deployment, and return a new deployment that reverts the cancelled one.
@@ -483,7 +488,7 @@ class Marathon:
             self._queue.run()
             return None
 
-        return self._update(
+        return self.update_root(
             lambda root: revert_deployment(root, deployment, self.volume_sizes),
             force=True,
             rolled_back=set(deployment.affected),
@@ -662,24 +667,6 @@ class Marathon:
         )
         return deployment
 
-    def _update(
-        self,
-        change: Callable[[Group], Group],
-        *,
-        force: bool,
-        version: str | None = None,
-        restart: Collection[str] = (),
-        rolled_back: Collection[str] = (),
-        kills: Mapping[str, Iterable[str]] | None = None,
-        by: str | None = None,
-    ) -> Deployment:
-        """Plan and commit a change of the tree in one step."""
-        old = self._root
-        planned = self.plan_update(
-            old, change(old), version=version, restart=restart, rolled_back=rolled_back, kills=kills
-        )
-        return self.commit_update(planned, force=force, by=by)
-
     def _begin_deployment(self, deployment: Deployment) -> None:
         """Publish the events of a deployment that has been stored, and start its first step."""
         self._publish(events.group_change_success("/", deployment.version))
@@ -721,7 +708,7 @@ class Marathon:
                     root = put(root, with_instances(app, max(0, app.instances - len(ids))))
             return root
 
-        return self._update(change, force=force, kills=by_app, by=by)
+        return self.update_root(change, force=force, kills=by_app, by=by)
 
     def _has_stale_instances(self, app: RunSpec) -> bool:
         """Return whether any instance of the app runs another configuration than the definition `app` has."""

@@ -28,7 +28,6 @@ from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.resources import Conversion, Quantities, Resources, ResourcesError, apply_conversions
 from mesosctl.runtime.resources.amounts import to_thousandths
-from mesosctl.runtime.resources.roles import is_below
 
 _LONGEST_FILTER = 365 * 24 * 3600.0
 
@@ -418,14 +417,6 @@ class Allocator:
         return agent.active and (self._whitelist is None or agent.info.hostname in self._whitelist)
 
     # For /roles, /state and metrics.
-
-    def sum_allocated(self, role: str) -> Resources:
-        """Return the resources, offered or used, of the frameworks in a role and in the roles below it."""
-        held = Resources()
-        for agent in self._agents.values():
-            for resources in agent.used.values():
-                held += resources.filter(lambda kind: kind.allocated == role or is_below(kind.allocated or "", role))
-        return held
 
     def consumed_quota(self, role: str) -> Quantities:
         """Return what counts against the quota of a top-level role."""
