@@ -1,7 +1,8 @@
 """Works with inventory files: reads one into the model, checks it, edits it, and writes new ones.
 
-The keys themselves are declared on the fields of `mesosctl.model`, in the language of `mesosctl.settings`. This package
-adds what concerns a file as a whole. Reading goes through these modules, in this order:
+The keys themselves are declared on the fields of `mesosctl.model` and `mesosctl.tasks.sections`, in the language of
+`mesosctl.settings`. This package adds what concerns a file as a whole. Reading goes through these modules, in this
+order:
 
 - `load.py` is the entry point. It parses the file, and reads its values with the top-level section from `spec.py`.
 - `assemble.py` builds the cluster from them, with the hosts (`lists.py`, `host_settings.py`) and the defaults of its

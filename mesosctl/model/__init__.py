@@ -4,8 +4,8 @@ Three packages deal with the inventory, and each builds on the package before it
 
 - `mesosctl.settings` is the language in which keys are declared. It has the kinds of values, such as a port or a list,
   and reports a wrong value with its line. It does not know which keys exist.
-- `mesosctl.model`, this package, says which keys exist. Each section of the inventory is a class, and each key is a
-  field that is declared with `setting(...)`. Each key's default is stated here, and nowhere else.
+- `mesosctl.model`, this package, declares the keys. Each section of the inventory is a class, and each key is a field
+  with its default. The sections of some components, such as `ingress`, are in `mesosctl.tasks.sections` instead.
 - `mesosctl.inventory` works with inventory files. It reads a file into these classes, makes the checks that involve
   several keys, and edits and writes files.
 

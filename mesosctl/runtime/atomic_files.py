@@ -1,4 +1,7 @@
-"""Replaces files in one step, so that a reader sees the old content or the new, never a part."""
+"""Replaces files in one step, so that a reader sees the old content or the new, never a part.
+
+Unlike `mesosctl.support.atomic_files`, this expects one writer for each file, and uses a fixed temporary name.
+"""
 
 from __future__ import annotations
 

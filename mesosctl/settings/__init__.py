@@ -1,7 +1,7 @@
 """The language in which the keys of an inventory are declared, and the code that reads values according to it.
 
-This package does not know which keys exist. `mesosctl.model` declares them with the tools from here, and
-`mesosctl.inventory` reads, checks and edits whole files. In reading order:
+This package does not know which keys exist. `mesosctl.model` and `mesosctl.tasks.sections` declare them with the tools
+from here, and `mesosctl.inventory` reads, checks and edits whole files. In reading order:
 
 - `fields.py`: `setting(...)` declares a key on a field of a dataclass.
 - `kinds.py`: a `Kind` is a type of value, such as `Integer(1, 255)`. It reads the value and provides its JSON Schema.

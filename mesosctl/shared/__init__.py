@@ -1,5 +1,5 @@
-"""Code that both halves of mesosctl use.
+"""Code that both the toolkit and the runtime use, above all Marathon's data model (`marathon_model`).
 
-These are the toolkit, which configures hosts over SSH, and the runtime, which is the Mesos and Marathon that it
-installs. This package is installed on the hosts along with the runtime, and imports neither of the two.
+This package is installed on the hosts with the runtime, so it imports no other package of mesosctl. A helper that only
+the toolkit needs belongs in `mesosctl.support`, which is not installed there.
 """
