@@ -73,9 +73,8 @@ def check_run(
 
     Raises RefusedError if the checks find a problem, unless the operator has overridden that problem (`accepted`).
 
-    `servers` has those servers that are not part of the run. The checks need the facts of those hosts too. `source` is
-    the bundle of software for hosts without internet, or None. `earlier` is the result of the previous call, and is
-    reused if no input has changed.
+    `servers` has those servers that are not part of the run. The checks need the facts of those hosts too. `earlier` is
+    the result of the previous call, and is reused if no input has changed.
     """
     checks = select_checks(steps, revert=revert)
     run.gather()

@@ -1,8 +1,8 @@
 """Stores the next revision of the cluster record on the servers, before any other change is made to the hosts.
 
-The servers keep a record of their cluster, with the list of its hosts and the revoked SSH keys. Several operators may
-run mesosctl from their own machines, and the record tells each operator what the others have changed. `tasks/record`
-computes the record's content.
+The hosts of ZooKeeper and the masters keep a record of their cluster, with the list of its hosts and the revoked SSH
+keys. Several operators may run mesosctl from their own machines, and the record tells each operator what the others
+have changed. `tasks/record` computes the record's content.
 """
 
 from __future__ import annotations

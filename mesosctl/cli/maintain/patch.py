@@ -25,7 +25,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.patch.needs import ON_REQUEST
 from mesosctl.operations.patch.operation import Patch, Patched, PatchPlan
-from mesosctl.operations.patch.planning import Turn, is_server
+from mesosctl.operations.patch.planning import Turn, is_more_than_agent
 from mesosctl.support.text import host_list, list_some, plural
 
 
@@ -171,7 +171,7 @@ def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
 
     # The first host is handled alone, and so is each server (a host with any role other than agent). The remaining
     # agents are handled in batches.
-    plain_agents = sum(not is_server(turn.host) for turn in plan.turns[1:])
+    plain_agents = sum(not is_more_than_agent(turn.host) for turn in plan.turns[1:])
     size = min(plan.batch_size, plain_agents)
     if size > 1:
         yield f"Up to {size} agents will be handled at a time, if the others have room for their tasks."

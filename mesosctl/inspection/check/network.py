@@ -2,8 +2,6 @@
 
 Each check gets a `HostView`. The check yields results that are OK, warnings or errors. No check uses the network,
 because the hosts have already tried the lookups and connections while their facts were gathered.
-
-A host counts as installed if mesosctl has enabled any service on it. `facts.enabled` lists those services.
 """
 
 from __future__ import annotations

@@ -71,9 +71,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         _require_level_enforcement(context.cluster)
 
         servers = [host.name for host in context.cluster.hosts if host.is_server]
-        # Only the servers (the hosts of ZooKeeper, the masters and Marathon) know which changes other operators have
-        # made to the users. So at least one server must have answered. The keys of `context.facts` are the hosts that
-        # answered.
+        # Only the servers know which changes other operators have made to the users, so one must have answered.
         if context.facts.keys().isdisjoint(servers):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"

@@ -18,7 +18,7 @@ from mesosctl.engine.rolling import BATCHES
 from mesosctl.model import Host, Role
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Moves
-from mesosctl.operations.patch.planning import Turn, is_server
+from mesosctl.operations.patch.planning import Turn, is_more_than_agent
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ def compute_batch_size(hosts: Sequence[Host], parallel: int) -> int:
 
     Rolling restarts of services use the same fraction, `1 / BATCHES`.
     """
-    agent_count = sum(not is_server(host) for host in hosts)
+    agent_count = sum(not is_more_than_agent(host) for host in hosts)
     tenth_of_agents = (agent_count + BATCHES - 1) // BATCHES  # rounded up
     return max(1, min(parallel, tenth_of_agents))
 
@@ -96,11 +96,10 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
 def _needs_own_batch(turn: Turn) -> bool:
     """Whether the host must have a batch to itself.
 
-    A "server" is a host with any role besides the agent, such as the load balancer. Only a few hosts have each such
-    role, so each server needs its own batch. A host also needs its own batch if its drain must wait for a deployment,
-    because that deployment may still need the agent.
+    Only a few hosts have each role other than agent, so such a host needs its own batch. A host also needs its own
+    batch if its drain must wait for a deployment, because that deployment may still need the agent.
     """
-    return is_server(turn.host) or bool(turn.moves and any(move.expected_wait for move in turn.moves.moves))
+    return is_more_than_agent(turn.host) or bool(turn.moves and any(move.expected_wait for move in turn.moves.moves))
 
 
 def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:

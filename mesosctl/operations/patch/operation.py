@@ -212,7 +212,7 @@ def _refuse_broken_servers(statuses: Mapping[str, HostStatus]) -> None:
 
 
 def _list_servers(context: ClusterReader) -> list[Host]:
-    return [host for host in context.cluster.hosts if planning.is_server(host)]
+    return [host for host in context.cluster.hosts if planning.is_more_than_agent(host)]
 
 
 def _adjust_for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:

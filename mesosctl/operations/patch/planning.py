@@ -58,7 +58,7 @@ class Turn:
             )
 
 
-def is_server(host: Host) -> bool:
+def is_more_than_agent(host: Host) -> bool:
     return bool(host.roles - {Role.AGENT})
 
 
@@ -83,7 +83,7 @@ def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> li
             not turn.needs.updates,
             leaderships,
             bool(turn.apps_losing_pinned_instances),
-            is_server(turn.host),
+            is_more_than_agent(turn.host),
         )
 
     if not turns:
@@ -100,7 +100,7 @@ def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStat
 
     def rank(turn: Turn) -> tuple[bool, bool, int]:
         is_interrupted = bool(turn.needs.drained_by)
-        return not is_interrupted, not is_server(turn.host), _count_leaderships(statuses.get(turn.host.name))
+        return not is_interrupted, not is_more_than_agent(turn.host), _count_leaderships(statuses.get(turn.host.name))
 
     return sorted(turns, key=rank)
 
