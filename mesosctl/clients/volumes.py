@@ -163,7 +163,6 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
         for path in paths
     )
 
-    # `facts.owners` maps task ids to framework ids, and `facts.frameworks` maps framework ids to names.
     tasks = (
         Task(
             host=host,

@@ -89,7 +89,6 @@ def diagnose(
     `findings` come from `mesosctl check`. `certificates` has the certificate that is installed on each host, as PEM.
     """
     now = now or datetime.now(UTC)
-    # `status.disasters` is not empty if ZooKeeper has lost its data or its quorum.
     zookeeper_losses = status.disasters or list(_find_emptied_zookeepers(cluster, facts))
     check_errors = [_retitle_refused_login(error, status) for error in _select_check_errors(findings)]
     outdated_secrets = list(_find_outdated_secrets(cluster, facts))

@@ -66,7 +66,6 @@ def find_orphans(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterSt
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
     agent_hosts = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
     is_marathon_unhealthy = marathons is not None and not marathons.healthy
-    # `status.disasters` is not empty if ZooKeeper has lost its data or its quorum.
     if not agent_hosts or status.disasters or is_marathon_unhealthy:
         return OrphanedVolumes()
 

@@ -126,8 +126,6 @@ class _Listing:
             if line or name in ("user", "port", "sudo"):
                 yield self._make_setting(ssh_path, value, is_built_in=value == key.default, line=line)
 
-        # `host.origins` is keyed by the agent settings that are set specially for this host, such as ("zone",) or
-        # ("flags", "isolation"). Each value is the path of the inventory key that sets that setting.
         for (name, *inner_keys), key_path in host.origins.items():
             value = getattr(host, name)[inner_keys[0]] if inner_keys else getattr(host, name)
             setting = self._make_setting((*path, name, *inner_keys), value, line=self._lines.get(key_path))

@@ -70,7 +70,6 @@ def _make_row(app: ListedApp) -> tuple[str, ...]:
     state = app.state
     healthy = f"{state.healthy}/{state.desired_instances}" if state.has_health_checks else "-"
     instances = f"{state.running}/{state.desired_instances}"
-    # `app.runs` is what the app runs, such as its command.
     return state.id, state.status, instances, healthy, f"{app.cpus:.10g}", f"{app.mem:.10g}", app.runs
 
 

@@ -194,8 +194,6 @@ def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
     yield from _describe_omitted_volumes(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
-    # `plan.interrupted` lists the apps that the backup will stop. `list_some` shortens a long list, so that it reads
-    # "a, b, c … (120 in all)".
     if plan.interrupted:
         pause_length = describe_pause_length(plan.copies_locally)
         yield f"{list_some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length}"
@@ -365,9 +363,6 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         if plan.only_volumes_remain:
             lines = [*_describe_volume_fates(plan.filled, plan, replaced)]
         else:
-            # `plan.migration` is set if the backup comes from mesosctl's own implementation of Mesos, and this cluster
-            # runs a different implementation, such as Apache's. `plan.migration.data` is the backup's data, adapted to
-            # this cluster.
             data = plan.migration.data if plan.migration else self.data
             lines = [
                 *_describe_cluster_data(data),
@@ -428,7 +423,6 @@ def _describe_cluster_data(data: Data) -> Iterator[str]:
         yield f"settings of the masters: {list_some(settings, 'in all')}"
     if others := trees.list_other_trees(data):
         yield f"other data in ZooKeeper: {list_some(others, 'in all')}"
-    # `data.foreign` lists znodes that the backup leaves out, because they belong to another ZooKeeper user.
     if data.foreign:
         yield f"not {list_some(data.foreign, 'in all')} in ZooKeeper, which belongs to another login"
 

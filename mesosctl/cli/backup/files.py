@@ -89,8 +89,6 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         "state": [*archive.state],
     }
 
-    # `archive.data` is the cluster's data from ZooKeeper. A file from `backup` has that data, but a file from `state
-    # export` does not. The module `trees` reads apps, jobs and settings from the data.
     if archive.data:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import find_omitted_volumes

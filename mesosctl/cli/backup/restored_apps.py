@@ -111,7 +111,6 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
         if not plan:
             return fields
 
-        # `plan.migration` is set only if the backup is restored into another kind of Mesos, such as Apache's.
         return fields | {
             "apps": list(map(_app_document, plan.apps)),
             "secrets": [{"name": secret.name, "state": secret.state} for secret in plan.secrets],
@@ -154,8 +153,6 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
             yield click.style(f"the secret {secret.name} {_SECRET_FATES[secret.state]}{advice}", fg=colour)
 
     yield from map(format_endangered_entry, plan.endangered)
-    # `plan.newer_volumes` lists unused volumes of these apps, in the trash or without an instance, that may be newer
-    # than the backup.
     for volume in plan.newer_volumes:
         next_step = _advise_on_newer_volume(volume, plan)
         line = f"{describe_volume(volume)} may have newer data, and will not be used; {next_step}"
@@ -219,7 +216,6 @@ def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
     # volumes.
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
 
-    # `refill.lost` lists instances whose volumes no agent reports. These instances get new volumes.
     for site in (instance.site for instance in refill.lost if instance.site):
         fate = "will be given up, and another created; if that host returns, its task is killed and the volume released"
         yield click.style(f"{refill.app}: the volume on {printable(site.host)} {fate}", fg="red")

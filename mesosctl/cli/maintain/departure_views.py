@@ -139,7 +139,6 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     if plan.force:
         echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
     else:
-        # `plan.kept` lists the volumes that cannot move to another agent. The data of these volumes stay on the host.
         data = "all logs and all other data" if plan.kept else "all data and logs"
         echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
 
@@ -160,7 +159,6 @@ def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
     That host has no services yet, and mesosctl cannot even examine it until its SSH host key is trusted.
     """
     new, old = plan.new, plan.departure.host
-    # `plan.host_keys` has the new host's SSH keys only if mesosctl does not trust them yet.
     is_unexamined_agent = plan.host_keys and new.has(Role.AGENT)
     if is_unexamined_agent and cluster.proxy.configured and cluster.proxy.tools.docker:
         echo(f"  docker will restart on {new.name} for the proxy, if it already runs there")

@@ -183,8 +183,6 @@ def _describe_work(turn: Turn) -> str:
     The host may get updates, a reboot, or both. If it needs neither, an interrupted run has left its agent drained, and
     the agent only has to be returned to service.
     """
-    # `needs.reboot` is the reason for a reboot, or "" if none is needed. The reason is `ON_REQUEST` if the operator has
-    # simply asked for a reboot.
     needs = turn.needs
     if not needs.updates:
         reason = "" if needs.reboot == ON_REQUEST else f" ({needs.reboot})"

@@ -38,8 +38,6 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
         self._dry_run = dry_run
         for warning in plan.warnings:
             echo(f"warning: {warning}", escape=True, err=True)
-        # `plan.verdict` has the errors and warnings that Marathon found in the definitions. `plan.accepted` has the
-        # codes of the errors that the user has overridden with `--accept`.
         show_warnings(plan.verdict, plan.accepted)
         for change in plan.changes:
             if dry_run:

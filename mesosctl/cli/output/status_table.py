@@ -232,8 +232,6 @@ def _format_out_of_date(status: ClusterStatus) -> Iterator[str]:
 
 def _format_health(description: Description, failed_hosts: frozenset[str]) -> str:
     """Return the text of a component's line in the summary. `failed_hosts` are the hosts that could not be queried."""
-    # `description.missing` has the hosts that should run the component, but were not seen to take part. An example is a
-    # ZooKeeper server that is outside the quorum.
     unresponsive = [name for name in description.missing if name in failed_hosts]
     not_participating = [name for name in description.missing if name not in failed_hosts]
 

@@ -80,8 +80,6 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, SecureOutcome]):
                 )
             return
 
-        # `plan.recovered` has the secrets that were read from the hosts. It is None if an earlier attempt has already
-        # stored the secrets on this machine.
         if plan.recovered:
             hosts = plan.recovered.hosts
             echo(

@@ -58,7 +58,6 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
     """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: FreshStart, *, dry_run: bool) -> None:
-        # `plan.restarts` is False if an earlier call of this command has already restarted the cluster.
         state = "will start afresh" if plan.restarts else "has already started afresh"
         show_list(f"{self.cluster.name} {state}:", _describe_fresh_start(plan, end_tasks=self.end_tasks))
 

@@ -93,8 +93,6 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         if plan.orphan:
             echo(f"  it will stand in for the orphaned {describe_volume(plan.orphan)}, which will stay as it is")
 
-        # `plan.previous` is the path to which the volume's current contents are moved. The path is "" if the contents
-        # go to the trash instead.
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:

@@ -74,7 +74,6 @@ class RunOutput:
             else:
                 if run.completed_at or answered_at - began_at >= timeout:
                     return run
-                # `run.message` says why the run is waiting.
                 if run.message and (run.tasks or answered_at - began_at > _SILENT_WAIT_SECONDS):
                     self._tell_once(run.message)
             time.sleep(POLL_SECONDS)

@@ -67,7 +67,6 @@ def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     Such a service is not enabled yet, and `bootstrap` still has to install it. Either the service's unit file has not
     been written, or somebody else has installed the service and mesosctl has not taken it over yet.
     """
-    # `ownership.paths` has the files that mesosctl has already written on this host.
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
 
     # Find the services that somebody else has installed. `foreign_services` are services that use a port from the

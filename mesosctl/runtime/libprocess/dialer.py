@@ -40,7 +40,6 @@ class Dialer:
         addressed to. `hostname` is the sender's host name, for checking its certificate. The callback `ended` is called
         once, when either side has closed the connection.
         """
-        # `message.reached` is the local address and port at which the message arrived.
         own_id = process or message.receiver
         own_host_and_port = self._advertised or format_host_and_port(*message.reached)
         own_address = f"{own_id}@{own_host_and_port}"

@@ -317,7 +317,6 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             return self._plan_existing(context, app, present[app.id], volume_users)
 
         app_comeback = replace(app_comeback, obstacle=_find_obstacle(context, app, app_comeback, migration))
-        # `app.instances` are the instances whose volumes are in the backup.
         needs_refill = app.instances and app_comeback.obstacle is not Obstacle.NO_AGENT
         refill_plan = (
             _plan_refill(context, app, app_comeback.definition, volume_users, is_new=True) if needs_refill else None
@@ -359,7 +358,6 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         unused volumes of that app are returned, however old they are.
         """
         saved_at = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
-        # `entry.since` is the time at which the entry was put into the trash.
         trash = (entry for agent in volume_users.holdings for entry in agent.trash if entry.app in saved_at)
         trashed = [entry for entry in trash if entry.since is None or entry.since > saved_at[entry.app]]
         live = (
