@@ -55,6 +55,7 @@ class BackedUpCluster(MovingCluster):
         limit = Limit(hosts=loaded.hosts, stages=None)
         self.context = ClusterWriter(cluster=loaded, limit=limit, action="backup")
         self.marathon.queue = list
+        self.marathon.history = lambda app_id: []
         monkeypatch.setattr(volume_users, "await_volume", self._await_volume)
         monkeypatch.setattr(refill, "await_volume", self._await_volume)
         monkeypatch.setattr(volume_reading, "read_volume", self.read_volume)
