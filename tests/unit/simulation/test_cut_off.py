@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.balancing.backends import select_upstreams
-from mesosctl.runtime.marathon.core import instance_lifecycle
+from mesosctl.runtime.marathon.core import unreachable_timers
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.structs import Condition
@@ -144,7 +144,7 @@ def test_no_series_of_cuts_and_failovers_makes_a_request_fail(make_site: MakeSit
 @pytest.mark.parametrize("mistake", ["forgetting", "blaming the task"])
 def test_the_clients_notice_a_broken_rule(make_site: MakeSite, monkeypatch: pytest.MonkeyPatch, mistake: str) -> None:
     if mistake == "forgetting":
-        monkeypatch.setattr(instance_lifecycle, "REMEMBER_SECONDS", 0.0)
+        monkeypatch.setattr(unreachable_timers, "REMEMBER_SECONDS", 0.0)
     else:
         monkeypatch.setattr(HostReachability, "check", lambda self, instance, then: then(True))
     site, clients = start(make_site)

@@ -32,23 +32,21 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from functools import partial
+from collections.abc import Callable
 
 import msgspec
 
-from mesosctl.runtime.clock import Clock, Timer
+from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stopping
 from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.departures import Departures
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
-from mesosctl.runtime.marathon.core.fallbacks import DEFAULT_STRATEGY, REMEMBER_SECONDS
-from mesosctl.runtime.marathon.core.grace_periods import make_kill_policy
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.kill_queue import KillQueue
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes, with_volumes
@@ -64,17 +62,14 @@ from mesosctl.runtime.marathon.core.structs import (
     VolumeState,
     derive_app_and_instance_id,
 )
-from mesosctl.runtime.marathon.fair_share import TurnQueue
+from mesosctl.runtime.marathon.core.unreachable_timers import UnreachableTimers
 from mesosctl.runtime.marathon.options import Options
-from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import KILLED_AFTER, label_value
-from mesosctl.shared.marathon_model import Pod, RunSpec
+from mesosctl.shared.marathon_model import RunSpec
 
 _replace = msgspec.structs.replace
 
-_DEFAULT_GRACE_SECONDS = 3.0
-"""The grace period that an executor grants a task without a kill policy."""
 _FAILURES = frozenset({Condition.FINISHED, Condition.FAILED, Condition.ERROR, Condition.DROPPED, Condition.GONE})
 """The final conditions that make the next task wait for the backoff.
 
@@ -575,208 +570,6 @@ class InstanceLifecycle:
         event = events.add_timestamp(event, self._clock.now())
         self._effects.publish(event)
         return event
-
-
-class KillQueue:
-    """Sends kills to the master, a limited number at a time, and repeats each kill until its task has ended.
-
-    The waiting kills of different apps are sent in rotation. A kill that had to be repeated no longer counts towards
-    the limit. So tasks that are slow to exit cannot delay the deployment of another app for long.
-
-    Clients may reach a task through the cluster's load balancer (the *ingress*), or through a virtual IP address (VIP)
-    of the DNS service. Both must stop sending requests before the task is killed. So a task passes through these
-    stages, and `on_task_ended` takes the task out of any stage:
-
-        leaving    `Departures` waits for the balancers to confirm; skipped if they send the task no requests
-        waiting    the kill waits until fewer than `options.kill_chunk` kills are under way
-        sent       the kill is repeated every `options.kill_retry` seconds, because Mesos may lose it
-    """
-
-    def __init__(
-        self,
-        options: Options,
-        clock: Clock,
-        effects: MarathonEffects,
-        departures: Departures,
-        definition: Callable[[Instance], RunSpec],
-    ) -> None:
-        self._definition = definition
-        self._options = options
-        self._clock = clock
-        self._effects = effects
-        self._waiting: TurnQueue[Instance] = TurnQueue()
-        self._sent: dict[str, tuple[Instance, Timer]] = {}
-        """The kills that were sent, each with the timer for its repetition.
-
-        The keys are task ids, as in `_waiting`. So a pod's instance appears once for each of its tasks.
-        """
-        self._repeated: set[str] = set()
-        self._leaving = departures
-
-    def kill(self, instance: Instance, *, is_unhealthy: bool = False) -> None:
-        """Kill the instance's current tasks. Skip any task that is being killed already."""
-        # A second request must not shorten the time in which the task leaves the ingress.
-        if instance.task_id in self._leaving:
-            return
-        enqueue = partial(self._enqueue, instance)
-        if not self.pending(instance.task_id) and self._leaving.begin(instance, enqueue, is_unhealthy=is_unhealthy):
-            # The ingress and the DNS service follow Marathon's events. This event prompts them to drop the task.
-            self._effects.publish(events.add_timestamp(events.instance_changed(instance), self._clock.now()))
-        else:
-            self._enqueue(instance)
-
-    def _enqueue(self, instance: Instance) -> None:
-        for task in instance.tasks:
-            if task.id not in self._sent and not task.condition.terminal:
-                self._waiting.put(instance.app_id, task.id, instance)
-        self._send_waiting_kills()
-
-    def pending(self, task_id: str) -> bool:
-        """Return whether a kill of this task is in any stage."""
-        return task_id in self._waiting or task_id in self._sent or task_id in self._leaving
-
-    def on_task_ended(self, task_id: str) -> None:
-        """Cancel the kill of a task that has ended or was given up, which makes room for the next kill."""
-        self._waiting.discard(task_id)
-        self._repeated.discard(task_id)
-        self._leaving.cancel(task_id)
-        if sent := self._sent.pop(task_id, None):
-            _, repeat_timer = sent
-            repeat_timer.cancel()
-            self._send_waiting_kills()
-
-    def resend(self) -> None:
-        """Send all unconfirmed kills again at once."""
-        for task_id, (instance, timer) in list(self._sent.items()):
-            timer.cancel()
-            self._send(task_id, instance)
-
-    def _send_waiting_kills(self) -> None:
-        while self._waiting and len(self._sent) - len(self._repeated) < self._options.kill_chunk:
-            self._send(*self._waiting.take())
-
-    def _repeat(self, task_id: str, instance: Instance) -> None:
-        self._repeated.add(task_id)
-        self._send(task_id, instance)
-        self._send_waiting_kills()
-
-    def _send(self, task_id: str, instance: Instance) -> None:
-        timer = self._clock.after(self._options.kill_retry, lambda: self._repeat(task_id, instance))
-        self._sent[task_id] = (instance, timer)
-        agent = instance.agent.id if instance.agent else None
-        self._effects.kill(task_id, agent, self._choose_kill_policy(instance))
-
-    def _choose_kill_policy(self, instance: Instance) -> KillPolicy | None:
-        """Return the kill policy to send with a kill, or None if there is no policy to send.
-
-        The policies of the instance's own definition and of the app's newest definition are compared, and the longer
-        grace period wins. So if a deployment raises the grace period, the old tasks already get the longer time.
-        """
-        own, newest = instance.app, self._definition(instance)
-        if isinstance(own, Pod):
-            return None
-        if isinstance(newest, Pod):
-            return make_kill_policy(own, self._options)
-        return max(make_kill_policy(own, self._options), make_kill_policy(newest, self._options), key=_grace_seconds)
-
-
-def _grace_seconds(policy: KillPolicy | None) -> float:
-    return policy.grace_period.nanoseconds / 1e9 if policy and policy.grace_period else _DEFAULT_GRACE_SECONDS
-
-
-RETURN_SECONDS = 90.0
-"""How long an agent may need to find a master again. The agent waits up to a minute between two attempts."""
-
-
-class UnreachableTimers:
-    """Runs the timers of `unreachableStrategy`, which replace an unreachable instance and later remove it.
-
-    The first timer calls `deactivate` and the second calls `expunge`, both with the instance's id. Each call is
-    followed by `reconcile_soon`.
-
-    No timer runs while Marathon has no master, because no replacement could start, and Marathon would not notice the
-    agent's return.
-    """
-
-    def __init__(
-        self,
-        clock: Clock,
-        deactivate: Callable[[str], None],
-        expunge: Callable[[str], None],
-        reconcile_soon: Callable[[], None],
-    ) -> None:
-        self._clock = clock
-        self._deactivate = deactivate
-        self._expunge = expunge
-        self._reconcile_soon = reconcile_soon
-        self._timers: dict[str, tuple[Timer, Timer]] = {}
-        self._connected_at: float | None = None
-
-    def on_connected(self, unreachable: Iterable[Instance]) -> None:
-        """Start the timers of these unreachable instances afresh, now that Marathon has a master."""
-        self.on_disconnected()
-        self._connected_at = self._clock.monotonic()
-        for instance in list(unreachable):
-            self.start_timers(instance)
-        self._reconcile_soon()
-
-    def on_disconnected(self) -> None:
-        self._connected_at = None
-        for instance_id in list(self._timers):
-            self.cancel_timers(instance_id)
-
-    def start_timers(self, instance: Instance) -> None:
-        """Start the timers of an unreachable instance. If a delay is already over, act at once."""
-        strategy = instance.app.unreachableStrategy
-        if strategy == "disabled" or instance.id in self._timers or self._connected_at is None:
-            return
-
-        # The times count from the loss of the agent, so a change of leader does not start them again.
-        seconds_gone = max(0.0, self._clock.now() - instance.lost_at)
-        # With the default strategy, `fallbacks.py` decides when the instance is removed. `REMEMBER_SECONDS` (a day) is
-        # only the upper limit.
-        expunge_after = REMEMBER_SECONDS if strategy == DEFAULT_STRATEGY else strategy.expungeAfterSeconds
-        seconds_connected = self._clock.monotonic() - self._connected_at
-        until_inactive = _compute_time_left(strategy.inactiveAfterSeconds, seconds_gone, seconds_connected)
-        until_expunged = max(until_inactive, _compute_time_left(expunge_after, seconds_gone, seconds_connected))
-
-        if until_inactive <= 0:
-            self._deactivate(instance.id)
-        if until_expunged <= 0:
-            self._expunge(instance.id)
-        else:
-            self._timers[instance.id] = (
-                self._schedule_action(until_inactive, self._deactivate, instance.id),
-                self._schedule_action(until_expunged, self._expunge, instance.id),
-            )
-
-    def cancel_timers(self, instance_id: str) -> None:
-        """Cancel the timers of an instance that is reachable again, or has ended."""
-        for timer in self._timers.pop(instance_id, ()):
-            timer.cancel()
-
-    def _schedule_action(self, seconds: float, act: Callable[[str], None], instance_id: str) -> Timer:
-        def due() -> None:
-            act(instance_id)
-            self._reconcile_soon()
-
-        return self._clock.after(seconds, due)
-
-
-def _compute_time_left(seconds_allowed: float, seconds_gone: float, seconds_connected: float) -> float:
-    """Return how many more seconds to wait for an unreachable agent. The result may be negative.
-
-    The strategy grants the agent `seconds_allowed`. The agent has been unreachable for `seconds_gone`, and Marathon has
-    been connected to the master for `seconds_connected`.
-    """
-    gone_before_connecting = seconds_gone - seconds_connected
-    if gone_before_connecting <= seconds_allowed:
-        return seconds_allowed - seconds_gone
-    # The time ran out while Marathon had no master. The agent may be fine, because the master may have been cut off
-    # from both Marathon and the agent. In that case the agent will return at its next attempt to register. An agent's
-    # pauses between attempts grow with the length of the outage. So after connecting, wait for as long as the agent had
-    # been gone until then, but at most `RETURN_SECONDS`.
-    return min(gone_before_connecting, RETURN_SECONDS) - seconds_connected
 
 
 # Task statuses.

@@ -52,6 +52,7 @@ from mesosctl.runtime.marathon.core.image_pins import ImagePins
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.lost_tasks import LostTasks
 from mesosctl.runtime.marathon.core.offer_resources import find_reservation_violations
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
@@ -218,6 +219,7 @@ class Marathon:
             self._choose_definition,
             self._queue.run_soon,
         )
+        self._lost = LostTasks(effects, self._instances, self._replaced, self._lifecycle, lambda: self._connected)
         self.residents = ResidentInstances(
             clock,
             self._instances,
@@ -546,7 +548,7 @@ class Marathon:
         # is offered, the instance's task has ended. `kill` makes Marathon stop waiting for that task.
         for instance in self._launcher.find_stranded_in_offers(offers):
             self._lifecycle.kill(instance)
-        self._review_lost_tasks(offers)
+        self._lost.review_offers(offers)
         self.agents.on_offers(offers)
         self._launcher.handle_offers(offers)
         self._queue.run_soon()
@@ -883,55 +885,6 @@ class Marathon:
         healthy = self._health.healthy(instance)
         return None if healthy is False and self._may_serve(instance) else healthy
 
-    def _review_lost_tasks(self, offers: Sequence[Offer]) -> None:
-        """Use offers to find out which unreachable tasks have ended.
-
-        If a task's host makes an offer under a new agent id, the task has ended. Marathon forgets the task at once,
-        because another task may get the same ports and would then receive the old task's clients. If the task's own
-        agent makes an offer, Marathon asks the master about the task.
-        """
-        lost = self._list_lost_instances()
-        if not lost:
-            return
-
-        offers_by_address = {(offer.hostname, offer.url.address.port): offer for offer in offers if offer.url}
-        for instance in lost:
-            assert instance.agent
-            assert instance.task
-            offer = offers_by_address.get((instance.agent.host, instance.task.agent_port or 0))
-            if offer is None or offer.agent_id.value == instance.agent.id:
-                continue
-            # A new agent listens at the same host and port, so the task's agent has stopped.
-            if is_record(instance):
-                self._replaced.drop(instance)
-            else:
-                self._lifecycle.remove_ended(instance)
-
-        offering_agent_ids = {offer.agent_id.value for offer in offers}
-        self._ask_master_about(
-            instance for instance in lost if instance.agent and instance.agent.id in offering_agent_ids
-        )
-
-    def _list_lost_instances(self) -> list[Instance]:
-        """Return the unreachable instances that were replaced, but whose tasks may still be running.
-
-        There are two kinds. An instance in `fallbacks` may still get requests until its replacement is ready. An entry
-        of `_replaced` is only the record of an instance that has been removed.
-        """
-        return [*self._instances.fallbacks.values(), *self._replaced.all()]
-
-    def _ask_master_about(self, lost: Iterable[Instance]) -> None:
-        """Ask the master for the status of the tasks of these unreachable instances.
-
-        A master that was elected after a task became unreachable reports the task's end only when asked.
-        """
-        tasks: list[tuple[str, str | None]] = []
-        for instance in lost:
-            agent_id = instance.agent.id if instance.agent else None
-            tasks += [(task.id, agent_id) for task in instance.tasks if not task.condition.terminal]
-        if tasks and self._connected:
-            self._effects.reconcile(tasks)
-
     # Regular work.
 
     def _check_overdue(self) -> None:
@@ -939,7 +892,7 @@ class Marathon:
         self._lifecycle.check_overdue(self.agents.seconds_observable)
         self._replaced.drop_expired()
         self.downloads.drop_expired()
-        self._ask_master_about(self._list_lost_instances())
+        self._lost.ask_master()
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:
         """Ask the master for the status of all tasks.
