@@ -24,7 +24,7 @@ from tests import needs
 from tests.ports import free_port
 from tests.proxies import OUTSIDE, PASSWORD, USER, running
 
-MANUAL = Path(__file__).parent.parent / "docs/proxy.md"
+MANUAL = Path(__file__).parent.parent / "docs/reference/proxy.md"
 SQUIDS = {
     "basic program /usr/lib/squid/basic_ncsa_auth {folder}/passwords": (
         "open",

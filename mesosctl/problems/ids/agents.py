@@ -126,7 +126,7 @@ IDS = (
         "docker-release",
         meaning="The repository that `docker.source` selects has no Docker package for the host's operating system or "
         "release.",
-        advice="Set [`docker.source`](../inventory.md#choose-where-docker-comes-from) to `os` for the system's own "
+        advice="Set [`docker.source`](../systems.md#choose-where-docker-comes-from) to `os` for the system's own "
         "package, to `docker` for Docker's repository, or to `none` if you install Docker yourself.",
     ),
     declare(

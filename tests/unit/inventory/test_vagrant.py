@@ -45,7 +45,7 @@ def test_the_documentation_names_every_variable() -> None:
     pattern = r"MESOSCTL_VAGRANT_\w+"
     files = [ROOT / "Vagrantfile", ROOT / ".gitlab-ci.yml", *ROOT.glob("vagrant/*.rb")]
     read = {variable for file in files for variable in re.findall(pattern, file.read_text())}
-    assert set(re.findall(pattern, (ROOT / "docs/local.md").read_text())) == read
+    assert set(re.findall(pattern, (ROOT / "vagrant/README.md").read_text())) == read
 
 
 def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
