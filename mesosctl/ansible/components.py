@@ -52,7 +52,7 @@ from mesosctl.tasks.safety_checks import authority, identity
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.templates.filters import sh
-from mesosctl.transport.endpoint import Endpoints
+from mesosctl.transport.configuration.endpoint import Endpoints
 
 LOCK_SECONDS = 1800
 """How long the lock on a host lasts if the playbook dies without releasing it."""

@@ -25,8 +25,8 @@ from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.settings.references import resolve_path
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, get_ssh_destination
-from mesosctl.transport.host_keys import TrustedKeys
+from mesosctl.transport.configuration.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, get_ssh_destination
+from mesosctl.transport.trust.host_keys import TrustedKeys
 
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in LISTED_ROLES}
 """The Ansible group for each role that a host can have in the cluster, such as master or agent.
@@ -199,7 +199,7 @@ def _build_control_options(endpoint: SshEndpoint) -> list[str]:
     """
     if not endpoint.control_path or not os.path.exists(endpoint.control_path):
         return []
-    from mesosctl.transport.openssh_client import find_users_connection  # importing Paramiko is slow
+    from mesosctl.transport.openssh.client import find_users_connection  # importing Paramiko is slow
 
     if not find_users_connection(endpoint):
         return []

@@ -22,7 +22,7 @@ from typing import Any
 from mesosctl.errors import MesosctlError
 from mesosctl.settings import formats
 from mesosctl.settings.kinds import Wrong
-from mesosctl.transport.ssh_config import SshConfiguration
+from mesosctl.transport.configuration.ssh_config import SshConfiguration
 
 VARIABLES_BY_OPTION = {
     "connection": ("ansible_connection",),

@@ -242,10 +242,10 @@ def root() -> None:
     from mesosctl.cli import keyboard
     from mesosctl.cli.expiry_warning import warn_of_expiry
     from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
-    from mesosctl.transport import certificate_ends
     from mesosctl.transport.bastions import share_bastions
+    from mesosctl.transport.http import certificate_ends
+    from mesosctl.transport.logins.prompts import share_prompts
     from mesosctl.transport.pool import share_logins
-    from mesosctl.transport.prompts import share_prompts
 
     # All other commands end with a warning if a certificate expires soon. The module `certificate_ends` collects the
     # expiry dates of the certificates that a command sees. Begin with an empty collection.

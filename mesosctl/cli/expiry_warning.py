@@ -1,11 +1,11 @@
 """Prints a warning at the end of any command if a TLS certificate that it has come across expires soon.
 
-While a command runs, `transport/certificate_ends.py` records the expiry dates of the certificates that it sees.
+While a command runs, `transport/http/certificate_ends.py` records the expiry dates of the certificates that it sees.
 """
 
 from __future__ import annotations
 
-from mesosctl.transport import certificate_ends
+from mesosctl.transport.http import certificate_ends
 
 FIX = "`mesosctl status`, on a machine with the cluster's inventory, says how to renew it"
 
@@ -22,7 +22,7 @@ def warn_of_expiry(command: str | None) -> None:
     from mesosctl.cli.screen import echo
     from mesosctl.support.expiry import find_expiring
     from mesosctl.support.text import host_list
-    from mesosctl.transport import server_time
+    from mesosctl.transport.http import server_time
 
     fix = "" if command == "status" else f"; {FIX}"
     expiries = dict(sorted(seen.items()))

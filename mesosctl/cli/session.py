@@ -65,10 +65,10 @@ from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES, Stage
-from mesosctl.transport.prompts import Purpose, current_prompts
+from mesosctl.transport.logins.prompts import Purpose, current_prompts
 
 if TYPE_CHECKING:
-    from mesosctl.inspection.status import ClusterStatus
+    from mesosctl.inspection.status.status import ClusterStatus
     from mesosctl.operations.bundles.offline import BundleSource
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
@@ -324,7 +324,7 @@ class Session(Events):
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them. If this machine turns out to be out of date, catch up and ask again."""
-        from mesosctl.inspection.status import gather_status, with_disasters
+        from mesosctl.inspection.status.status import gather_status, with_disasters
 
         with self.run("status") as run:
             # If the cluster is unhealthy, `with_disasters` adds whether ZooKeeper has lost its data or its quorum.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.transport import config_warnings
+from mesosctl.transport.configuration import config_warnings
 
 
 def print_ssh_config_warnings() -> None:

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from mesosctl.clients.trash import Trash
     from mesosctl.clients.volumes import AgentReport, Connect
     from mesosctl.model import DeclaredCluster, Host
-    from mesosctl.transport.http import HttpClient, Login
-    from mesosctl.transport.route import Routes
+    from mesosctl.transport.http.client import HttpClient, Login
+    from mesosctl.transport.http.route import Routes
 
 
 class ClusterApis:
@@ -113,7 +113,7 @@ class ClusterApis:
 
     def _connect_to_server(self, url: str, login: Login | None) -> HttpClient:
         """Return a client of the server at `url`. The client trusts the cluster's CA, and may connect through SSH."""
-        from mesosctl.transport.http import HttpClient
+        from mesosctl.transport.http.client import HttpClient
 
         if not self.cluster:
             return HttpClient(url, login=login, ca_file=self._ca_file)
@@ -146,7 +146,7 @@ class ClusterApis:
 
     @functools.cached_property
     def _routes(self) -> Routes:
-        from mesosctl.transport.route import Routes
+        from mesosctl.transport.http.route import Routes
 
         assert self.cluster
         return Routes(self.cluster, via_ssh=self._via_ssh)

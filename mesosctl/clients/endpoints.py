@@ -17,7 +17,7 @@ from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE, OPERATOR, agent_principal
 from mesosctl.support.text import bracket_ipv6
-from mesosctl.transport.http import Login
+from mesosctl.transport.http.client import Login
 
 
 def list_marathon_urls(cluster: DeclaredCluster) -> list[str]:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.transport.http import HttpAnswer
+from mesosctl.transport.http.client import HttpAnswer
 
 RETRY_STATUSES = (502, 503, 504)
 """The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""

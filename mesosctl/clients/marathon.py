@@ -43,7 +43,7 @@ from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, HttpClient
+from mesosctl.transport.http.client import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
 

@@ -23,7 +23,7 @@ from mesosctl.model import Host
 from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, HttpClient
+from mesosctl.transport.http.client import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
 ELECTION_SECONDS = 30.0

@@ -17,7 +17,7 @@ from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.support.text import bracket_ipv6, printable
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, HttpClient
+from mesosctl.transport.http.client import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
 Connect = Callable[[str], HttpClient]

@@ -18,7 +18,7 @@ from typing import Any, Self
 
 from mesosctl.errors import MesosctlError
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 
 Json = dict[str, Any]
 PATH = "/api/v1/scheduler"

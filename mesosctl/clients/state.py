@@ -31,7 +31,7 @@ from mesosctl.shared.marathon_model.answers.status import (
 )
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6, plural
-from mesosctl.transport import server_time
+from mesosctl.transport.http import server_time
 
 if TYPE_CHECKING:
     from mesosctl.clients.master import Agent

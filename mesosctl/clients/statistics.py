@@ -21,7 +21,7 @@ import msgspec
 
 from mesosctl.clients.master import AgentUse, ContainerUse, HostAmount
 from mesosctl.errors import MesosctlError
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 
 Answer = TypeVar("Answer")
 INTERVAL_SECONDS = 1.0

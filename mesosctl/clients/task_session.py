@@ -21,7 +21,7 @@ from typing import Any, NewType, Protocol
 
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 
 Json = dict[str, Any]
 ContainerId = NewType("ContainerId", Json)

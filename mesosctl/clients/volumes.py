@@ -18,7 +18,7 @@ from mesosctl.clients import endpoints
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import DeclaredCluster, Host, Role
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 
 Json = dict[str, Any]
 Connect = Callable[[str], HttpClient]

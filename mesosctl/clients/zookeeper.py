@@ -45,7 +45,7 @@ def open_session(
     from kazoo.handlers.threading import SequentialThreadingHandler
     from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
 
-    from mesosctl.transport.route import Routes
+    from mesosctl.transport.http.route import Routes
 
     servers = servers or cluster.with_role(Role.ZOOKEEPER)
     if not servers:

@@ -8,7 +8,7 @@ import socket
 from contextlib import closing, suppress
 
 from mesosctl.errors import MesosctlError
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 
 DEFAULT_SOCKET = "/var/run/docker.sock"
 AGENT_LABEL = "mesos.agent.work_dir"

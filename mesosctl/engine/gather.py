@@ -57,7 +57,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.tools import PROGRAMS
-from mesosctl.transport import certificate_ends
+from mesosctl.transport.http import certificate_ends
 
 TOPICS = {
     "accounts": accounts,

@@ -23,7 +23,7 @@ from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import cache, folder
 from mesosctl.tasks.safety_checks import identity as identity_checks
-from mesosctl.transport.endpoint import Endpoints
+from mesosctl.transport.configuration.endpoint import Endpoints
 
 
 def is_cache_incomplete(cluster: Cluster) -> bool:

@@ -12,7 +12,8 @@ from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.tasks.monitoring import certificate_expiry
-from mesosctl.transport import TransportError, certificate_ends
+from mesosctl.transport import TransportError
+from mesosctl.transport.http import certificate_ends
 
 ANSWER_TIMEOUT = 10.0
 """How long to wait for the host's answer."""

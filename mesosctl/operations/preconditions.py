@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.model import Host, Role
 from mesosctl.operations.base import Precondition
 from mesosctl.operations.context import ClusterReader

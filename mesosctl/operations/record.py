@@ -25,7 +25,7 @@ from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, identity, resources_of
 from mesosctl.tasks.record import cache, revision
-from mesosctl.transport.endpoint import Endpoints
+from mesosctl.transport.configuration.endpoint import Endpoints
 
 # The writing of the record is reported under this stage.
 STAGE = Stage("record", "The cluster's record on its servers", components=())

@@ -54,8 +54,8 @@ from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
-from mesosctl.transport import certificate_ends
-from mesosctl.transport.endpoint import Endpoints
+from mesosctl.transport.configuration.endpoint import Endpoints
+from mesosctl.transport.http import certificate_ends
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
 """The advice to the operator after an operation has stopped halfway."""

@@ -150,8 +150,8 @@ class Probe:
     ask: Callable[[Cluster, Host], str]
     """Returns the shell commands to run on a host.
 
-    The commands become part of the script inspection/status.sh, and may call two of its shell functions. `tell` prints
-    a value under a key, and `metrics` prints selected metrics of a JSON object.
+    The commands become part of the script inspection/status/status.sh, and may call two of its shell functions. `tell`
+    prints a value under a key, and `metrics` prints selected metrics of a JSON object.
     """
     read: Callable[[PrintedValues], Standing]
     """Parses the output of the commands from `ask`."""

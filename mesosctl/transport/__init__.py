@@ -4,20 +4,16 @@ A caller writes `connection = transport.connect(host)`, and then `connection.run
 "script" are sh code, but they reach the host differently. A program is sent on the shell's standard input. A script is
 part of the command line, so that its standard input is free for data.
 
-These modules make an SSH connection, in this order:
+An SSH connection is made in this order:
 
-1. `endpoint` completes the inventory's SSH settings from the OpenSSH client configuration (`ssh_config`).
+1. `configuration/` completes the inventory's SSH settings from the OpenSSH client configuration.
 2. `sockets` opens a TCP connection or starts a ProxyCommand, or a bastion (`bastions`) forwards the connection.
-3. An SSH client logs in over that connection: `paramiko_client`, or `openssh_client` for the system's `ssh`. Each has
-   further modules with its prefix, and returns a `server_connection`.
-4. Both clients let `host_keys` check the server's key against the stored keys, which `host_key_scan` has collected.
-   They get their keys from `keyring`, and their passwords and one-time codes from `login_answers`. `login` explains a
-   refusal, after which `prompted_login` and `prompts` ask the user for missing passwords and passphrases.
-5. A `session` runs one command on the connection. `sudo` makes that command run as root, and `shell` uses one such
-   command to run several programs.
+3. One of the two clients, `paramiko/` or `openssh/`, logs in over that connection, and returns a `server_connection`.
+4. Both let `trust/` check the server's key against the stored keys, which `host_key_scan` has collected. They get
+   their keys, passwords and one-time codes from `logins/`.
+5. `sessions/` runs commands as root on the connection.
 
-`ssh` puts these steps together, and `ssh_errors` explains their failures. `http` is the HTTP client. `route` decides
-whether an HTTP connection is direct, or goes through an SSH `tunnel` on a host.
+`ssh` puts these steps together, `ssh_errors` explains their failures, and `pool` shares the logins within a command.
 
 `mesosctl.engine` uses only the protocols `Transport` and `Connection` below. This module imports neither Fabric nor
 Paramiko, so that commands start quickly if they need no connection.
@@ -59,7 +55,7 @@ class LoginMethod(StrEnum):
 
 
 class Dialogue(Protocol):
-    """The standard streams of a running remote script. `pipe.Pipe` implements this protocol, and has the details."""
+    """The standard streams of a running remote script. `sessions.pipe.Pipe` implements it, and has the details."""
 
     @property
     def errors(self) -> str: ...

@@ -16,9 +16,9 @@ from mesosctl.transport import TransportError
 if TYPE_CHECKING:
     from concurrent.futures import Future
 
-    from mesosctl.transport.endpoint import SshEndpoint
-    from mesosctl.transport.host_keys import HostKey
+    from mesosctl.transport.configuration.endpoint import SshEndpoint
     from mesosctl.transport.server_connection import ServerConnection
+    from mesosctl.transport.trust.host_keys import HostKey
 
 
 class BastionError(TransportError):

@@ -24,8 +24,9 @@ from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.bastions import BastionError
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint, get_ssh_destination
-from mesosctl.transport.host_keys import (
+from mesosctl.transport.configuration.endpoint import Endpoints, SshEndpoint, get_ssh_destination
+from mesosctl.transport.ssh import SshTransport
+from mesosctl.transport.trust.host_keys import (
     INVENTORY,
     UNTRUSTED_KEY_CAUSES,
     HostKey,
@@ -33,7 +34,6 @@ from mesosctl.transport.host_keys import (
     TrustedKeys,
     verify_host_key,
 )
-from mesosctl.transport.ssh import SshTransport
 
 
 class State(StrEnum):

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, BinaryIO
 
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.transport import Completed, Connection, Dialogue, LoginMethod, Transport, TransportError
-from mesosctl.transport.prompts import current_prompts
+from mesosctl.transport.logins.prompts import current_prompts
 
 if TYPE_CHECKING:
     from mesosctl.model import DeclaredCluster, Host
@@ -149,7 +149,7 @@ class LoginPool:
 
     def get_login(self, host: Host, transport: SshTransport) -> _Login:
         """Return the login to a host. If there is none, log in with `transport`, which may raise TransportError."""
-        from mesosctl.transport.endpoint import get_ssh_destination
+        from mesosctl.transport.configuration.endpoint import get_ssh_destination
 
         destination = (host.name, *get_ssh_destination(host))
         with self._lock:
@@ -306,7 +306,7 @@ class PooledConnection:
 
     def open_tcp_channel(self, address: str, port: int) -> Tunnel:
         """Open a tunnel like `SshConnection.open_tcp_channel`. Several threads may call this method at once."""
-        from mesosctl.transport.session import ConnectionLost
+        from mesosctl.transport.sessions.session import ConnectionLost
 
         login = self._get_working_login()
         try:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from mesosctl.transport import LoginMethod
-from mesosctl.transport.session import CommandSession
+from mesosctl.transport.sessions.session import CommandSession
 from mesosctl.transport.sockets import Tunnel
 
 

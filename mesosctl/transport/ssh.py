@@ -39,10 +39,9 @@ from mesosctl.model.state import ClusterState
 from mesosctl.transport import Completed, LoginMethod, TransportError
 from mesosctl.transport.algorithms import NoCommonAlgorithm
 from mesosctl.transport.bastions import BastionError, Bastions, Login, get_shared_bastions
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint
-from mesosctl.transport.host_keys import UNTRUSTED_KEY_CAUSES, HostKey, StoredKeys, TrustedKeys, verify_host_key
-from mesosctl.transport.keyring import Keyring, KeyringWithoutClusterKey, SingleKeyKeyring
-from mesosctl.transport.login import (
+from mesosctl.transport.configuration.endpoint import Endpoints, SshEndpoint
+from mesosctl.transport.logins.keyring import Keyring, KeyringWithoutClusterKey, SingleKeyKeyring
+from mesosctl.transport.logins.login import (
     HostKeyCheck,
     KeyFilesRefused,
     LoginAttempt,
@@ -50,19 +49,26 @@ from mesosctl.transport.login import (
     LoginRefused,
     NeedsOpenSsh,
 )
-from mesosctl.transport.login_answers import LoginAnswers, StaleQuestion, remove_control_characters
-from mesosctl.transport.openssh_client import OpenSshConnection, find_users_connection
-from mesosctl.transport.openssh_process import is_openssh_installed
-from mesosctl.transport.paramiko_client import ParamikoConnection
-from mesosctl.transport.pipe import Pipe
-from mesosctl.transport.prompted_login import log_in
-from mesosctl.transport.prompts import Prompts, current_prompts
+from mesosctl.transport.logins.login_answers import LoginAnswers, StaleQuestion, remove_control_characters
+from mesosctl.transport.logins.prompted_login import log_in
+from mesosctl.transport.logins.prompts import Prompts, current_prompts
+from mesosctl.transport.openssh.client import OpenSshConnection, find_users_connection
+from mesosctl.transport.openssh.process import is_openssh_installed
+from mesosctl.transport.paramiko.client import ParamikoConnection
 from mesosctl.transport.server_connection import ServerConnection
-from mesosctl.transport.session import CHUNK_BYTES, CommandSession, ConnectionLost, DeadlineExceeded, SessionRefused
-from mesosctl.transport.shell import PROGRAM_LOOP_COMMAND, SINGLE_PROGRAM_COMMAND, ProgramRun, ends_with_exit
+from mesosctl.transport.sessions.pipe import Pipe
+from mesosctl.transport.sessions.session import (
+    CHUNK_BYTES,
+    CommandSession,
+    ConnectionLost,
+    DeadlineExceeded,
+    SessionRefused,
+)
+from mesosctl.transport.sessions.shell import PROGRAM_LOOP_COMMAND, SINGLE_PROGRAM_COMMAND, ProgramRun, ends_with_exit
+from mesosctl.transport.sessions.sudo import Greeting, RootLauncher, make_put_script
 from mesosctl.transport.sockets import BufferedSocket, Connector, ProxyCommandSocket, Stream, Tunnel
 from mesosctl.transport.ssh_errors import explain_connection_error, explain_proxy_command, explain_unstarted_program
-from mesosctl.transport.sudo import Greeting, RootLauncher, make_put_script
+from mesosctl.transport.trust.host_keys import UNTRUSTED_KEY_CAUSES, HostKey, StoredKeys, TrustedKeys, verify_host_key
 
 SESSION_RETRY_DELAYS = (0.01, 0.03, 0.1, 0.3)
 """The seconds to wait after each refused attempt to open a session. If all attempts fail, a new connection is made."""

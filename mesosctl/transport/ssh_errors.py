@@ -14,7 +14,7 @@ from paramiko import AuthenticationException, ChannelException
 from mesosctl.model import Host
 from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE_SUFFIX, Mismatch, NoCommonAlgorithm
-from mesosctl.transport.endpoint import SshEndpoint
+from mesosctl.transport.configuration.endpoint import SshEndpoint
 from mesosctl.transport.sockets import BufferedSocket, ProxyCommandSocket
 
 USER_NAME_PATTERN = r"[\"'`]?([a-z_][\w.-]*)[\"'`]?"

@@ -14,7 +14,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from typing import Any, NamedTuple, TypeVar
 
-from mesosctl.inspection.agent_probes import AgentProbe, probe_agents
+from mesosctl.inspection.probes.agent_probes import AgentProbe, probe_agents
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.background import run_in_background
 from mesosctl.transport import TransportError

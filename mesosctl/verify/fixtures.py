@@ -23,11 +23,11 @@ import pytest
 from testinfra.host import Host
 
 from mesosctl.errors import UsageError
-from mesosctl.inspection.agent_probes import AgentProbe
+from mesosctl.inspection.probes.agent_probes import AgentProbe
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer
+from mesosctl.transport.http.client import HttpAnswer
 from mesosctl.verify import session_fixtures
 from mesosctl.verify.backend import Backend, SuiteHost
 from mesosctl.verify.checks import MARK, Scope

@@ -26,7 +26,7 @@ from mesosctl.model.vault import METRICS
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.tasks.common.local_http import TLS_CLIENT
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpAnswer, Login
+from mesosctl.transport.http.client import HttpAnswer, Login
 
 Ask = Callable[[Node, Role, str], HttpAnswer]
 """The type of the fixture `ask`, which requests a path from the service that a node runs for a role.

@@ -18,7 +18,7 @@ from unittest import mock
 from mesosctl.cli import root
 from mesosctl.transport import Completed
 from mesosctl.transport.pool import EMPTY_PROGRAM
-from mesosctl.transport.session import CommandSession
+from mesosctl.transport.sessions.session import CommandSession
 from mesosctl.transport.ssh import SshConnection
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.support.polling import wait_until
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.chaos import tasks
 from tests.chaos.faults import DISK_AGENT, OTHER_AGENT, Fault, Site, place_wanderer
 from tests.chaos.report import Round, requests

@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind
-from mesosctl.transport.http import Login
+from mesosctl.transport.http.client import Login
 from tests.cluster.conftest import page
 from tests.cluster.ingress_app import APP, https
 from tests.cluster.labs import cluster_of, initialize

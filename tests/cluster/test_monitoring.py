@@ -12,7 +12,7 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState, state_home
-from mesosctl.transport.http import Login
+from mesosctl.transport.http.client import Login
 from tests.alert_receivers import TOKEN, MailServer, Webhook, serving
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, initialize

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from mesosctl.clients.master import Master
-from mesosctl.inspection import probe_tasks
-from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_over
+from mesosctl.inspection.probes import probe_tasks
+from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict, probe_over
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.runtime import probe_names
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.integration.programs import Programs, Scheduler
 
 HOST = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.MASTER, Role.AGENT, Role.MARATHON}))

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.inspection import probe_clients
+from mesosctl.inspection.probes import probe_clients
 from mesosctl.inventory.load import read_bytes
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import VipBalancer

@@ -27,7 +27,7 @@ from mesosctl.resources.types import Command, File, Service
 from mesosctl.security import vault
 from mesosctl.tasks import STAGES, resources_of
 from mesosctl.tasks.common import zookeeper_logins
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.integration.zookeeper import ZooKeeper
 from tests.ports import SITE_PORTS, free_port
 from tests.waiting import eventually

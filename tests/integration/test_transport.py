@@ -23,7 +23,8 @@ from mesosctl.model import NODE_KEY, Hardening, Host, Secret
 from mesosctl.model.ssh import SshClient
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import assemble_program
-from mesosctl.transport import LoginMethod, TransportError, own_login
+from mesosctl.transport import LoginMethod, TransportError
+from mesosctl.transport.logins import own_login
 from mesosctl.transport.ssh import SingleKeyTransport, SshConnection, SshTransport, TransportWithoutClusterKey
 from tests import processes
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
@@ -613,7 +614,7 @@ class TestSharedShell:
     def test_a_forced_command_that_reads_its_input_is_named(
         self, transport: Open, make_sshd: Callable[..., Sshd], key: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("mesosctl.transport.shell.START_TIMEOUT_SECONDS", 0.2)
+        monkeypatch.setattr("mesosctl.transport.sessions.shell.START_TIMEOUT_SECONDS", 0.2)
         host = make_sshd("forced", options="ForceCommand cat").host("h", key=key)
         with pytest.raises(TransportError) as caught:
             self.output(transport(host).connect(host), "echo hello")
@@ -956,7 +957,7 @@ class TestLoss:
 
 
 def shorten_silence_limits(monkeypatch: pytest.MonkeyPatch, *, ping_after: float, lost_after: float) -> None:
-    for module in ("paramiko_session", "openssh_command", "sockets"):
+    for module in ("paramiko.session", "openssh.command", "sockets"):
         monkeypatch.setattr(f"mesosctl.transport.{module}.PING_AFTER_SECONDS", ping_after)
         monkeypatch.setattr(f"mesosctl.transport.{module}.STALL_SECONDS", lost_after)
 

@@ -19,10 +19,11 @@ from mesosctl.ansible.inventory import AnsibleInventory
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.ssh import SshClient
 from mesosctl.operations.access.host_trust import find_hosts_without_keys, trust_hosts
-from mesosctl.transport import LoginMethod, TransportError, login_answers
+from mesosctl.transport import LoginMethod, TransportError
 from mesosctl.transport.bastions import share_bastions
 from mesosctl.transport.host_key_scan import State, scan
-from mesosctl.transport.prompts import share_prompts
+from mesosctl.transport.logins import login_answers
+from mesosctl.transport.logins.prompts import share_prompts
 from mesosctl.transport.ssh import SingleKeyTransport, SshTransport, TransportWithoutClusterKey
 from tests import processes
 from tests.integration.company_logins import CODE_PROMPT, CODES, get_ticket, kerberos_realm, make_sshd_with_codes

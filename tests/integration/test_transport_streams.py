@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.transport import TransportError
-from mesosctl.transport.session import BULK_WINDOW
+from mesosctl.transport.sessions.session import BULK_WINDOW
 from mesosctl.transport.ssh import SshConnection, SshTransport
 from tests.integration.sshd import SSHD, Sshd, make_cluster, make_key, secret, user
 from tests.integration.transports import client

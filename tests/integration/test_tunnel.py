@@ -14,9 +14,10 @@ from pathlib import Path
 import pytest
 
 from mesosctl.model import Host, Role
-from mesosctl.transport import TransportError, route, tunnel
-from mesosctl.transport.prompts import share_prompts
-from mesosctl.transport.route import Routes
+from mesosctl.transport import TransportError
+from mesosctl.transport.http import route, tunnel
+from mesosctl.transport.http.route import Routes
+from mesosctl.transport.logins.prompts import share_prompts
 from tests.integration.sshd import Sshd, make_cluster, make_key
 from tests.integration.transports import client, key, make_sshd
 from tests.ports import free_port

@@ -19,8 +19,8 @@ import pytest
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.inspection import orphaned_volumes
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor import orphaned_volumes
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.operations.storage import volume_file
 from mesosctl.operations.storage.volume_data import copy_volume, fill_volume
 from tests.integration.resident_app import FLAGS

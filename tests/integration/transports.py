@@ -14,8 +14,8 @@ import pytest
 from mesosctl.model import Host
 from mesosctl.model.ssh import SshClient
 from mesosctl.transport import TransportError
-from mesosctl.transport.endpoint import Endpoints
-from mesosctl.transport.prompts import share_prompts
+from mesosctl.transport.configuration.endpoint import Endpoints
+from mesosctl.transport.logins.prompts import share_prompts
 from mesosctl.transport.ssh import SshTransport
 from tests.integration.sshd import Sshd, make_cluster, make_key
 

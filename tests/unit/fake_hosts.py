@@ -15,7 +15,7 @@ from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import LoginMethod, TransportError, pool, ssh
 from mesosctl.transport.host_key_scan import HostKeyScan, State
-from mesosctl.transport.host_keys import HostKey
+from mesosctl.transport.trust.host_keys import HostKey
 from tests.unit.cli.command_line import LOGINS
 
 

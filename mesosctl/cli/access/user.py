@@ -40,7 +40,7 @@ from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import fetch_current_users
 from mesosctl.support.text import host_list
-from mesosctl.transport.route import Routes, Way
+from mesosctl.transport.http.route import Routes, Way
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
 """The options for connecting to the hosts, such as --parallel and --ask-password."""

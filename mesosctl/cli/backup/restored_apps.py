@@ -35,7 +35,7 @@ from mesosctl.cli.output.tasks_and_volumes import (
 )
 from mesosctl.cli.output.verdict import build_findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.inspection.empty_volumes import describe_loss
+from mesosctl.inspection.doctor.empty_volumes import describe_loss
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle

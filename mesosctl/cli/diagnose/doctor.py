@@ -1,6 +1,6 @@
 """The command `mesosctl doctor`, which reports why the cluster is not healthy.
 
-`inspection/doctor_run.py` examines the cluster, and this module prints the result. A *cause* is a fault that the
+`inspection/doctor/run.py` examines the cluster, and this module prints the result. A *cause* is a fault that the
 operator has to fix, and an *effect* is the fault's consequence for the cluster. A *probe* is an active test. An agent
 probe launches a short-lived task on an agent. A client probe tries to reach an app by its URL, DNS name or virtual IP
 address (VIP). The results of the client probes are in `result.client_probes`.
@@ -28,13 +28,13 @@ from mesosctl.cli.output.health_lines import format_expiry_notices, format_troub
 from mesosctl.cli.screen import Fields, echo, render, wrap_text
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.agent_probes import ProbeVerdict
-from mesosctl.inspection.client_ways import ClientProbeResults
-from mesosctl.inspection.doctor import describe_effects
-from mesosctl.inspection.doctor_run import Examination, examine
-from mesosctl.inspection.probe_clients import NameResult
+from mesosctl.inspection.doctor.causes import describe_effects
+from mesosctl.inspection.doctor.client_ways import ClientProbeResults
+from mesosctl.inspection.doctor.run import Examination, examine
+from mesosctl.inspection.doctor.work_causes import list_drained_agents
+from mesosctl.inspection.probes.agent_probes import ProbeVerdict
+from mesosctl.inspection.probes.probe_clients import NameResult
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
-from mesosctl.inspection.work_causes import list_drained_agents
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause

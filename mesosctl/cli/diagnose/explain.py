@@ -1,8 +1,8 @@
 """The command `mesosctl explain`, which prints what a field, an inventory key or the id of a problem means.
 
 Every problem that mesosctl reports has a stable id, such as `agent-removed`. The explanations come from the catalogue
-in `mesosctl/problems/`, which has a `Declaration` for each problem. `mesosctl.inspection.field_lookup` finds fields and
-keys.
+in `mesosctl/problems/`, which has a `Declaration` for each problem. `mesosctl.inspection.explain.field_lookup` finds
+fields and keys.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ import click
 
 from mesosctl.cli.screen import echo
 from mesosctl.errors import UsageError
-from mesosctl.inspection import manual
+from mesosctl.inspection.explain import manual
 from mesosctl.problems import catalogue
 from mesosctl.problems.ids import Declaration, IdKind
 
 if TYPE_CHECKING:
-    from mesosctl.inspection.field_lookup import Explanation
+    from mesosctl.inspection.explain.field_lookup import Explanation
 
 _MARKDOWN_LINK = re.compile(r"\[([^\]]+)\]\([^)]+\)")
 _MEANING_HEADINGS = {IdKind.PREFLIGHT: "What is checked", IdKind.REFUSAL: "Why it is refused"}
@@ -69,7 +69,7 @@ def explain(id: str | None) -> None:
         return
 
     # Imported here, because the descriptions of all fields and keys take a while to load.
-    from mesosctl.inspection import field_lookup
+    from mesosctl.inspection.explain import field_lookup
 
     declarations = catalogue.find_declarations(id)
     matches = field_lookup.look_up(id)

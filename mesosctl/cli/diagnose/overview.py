@@ -26,7 +26,7 @@ from mesosctl.inspection.apps.overview import (
     list_tasks,
 )
 from mesosctl.support.text import format_duration
-from mesosctl.transport import server_time
+from mesosctl.transport.http import server_time
 
 UNKNOWN = "?"
 

@@ -23,8 +23,8 @@ from mesosctl.cli.output import status_table
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.control_machine import makes_status_misleading
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status.control_machine import makes_status_misleading
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster
 
 

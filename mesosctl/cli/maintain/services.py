@@ -27,7 +27,7 @@ from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.logs import find_component
-from mesosctl.inspection.status import wait_until_settled
+from mesosctl.inspection.status.status import wait_until_settled
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.hosts.stop_and_restart import StopCluster, StopPlan, make_restart_operation

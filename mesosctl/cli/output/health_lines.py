@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import click
 
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster
 from mesosctl.problems import Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import PROBLEM_STATUSES

@@ -92,7 +92,7 @@ def _build_place_document(place: KeyOccurrence) -> Fields:
 
 
 def _compute_fingerprint(key: ListedKey) -> str:
-    from mesosctl.transport.host_keys import parse_key
+    from mesosctl.transport.trust.host_keys import parse_key
 
     parsed = parse_key(key.public, key.kind)
     return parsed.fingerprint if parsed else ""

@@ -16,8 +16,9 @@ from mesosctl.cli.output import versions, web_uis
 from mesosctl.cli.output.failures import format_differences, group_failures
 from mesosctl.cli.output.health_lines import format_expiry_notices, format_troubled_apps
 from mesosctl.cli.screen import echo, wrap_text
-from mesosctl.inspection import control_machine, work_causes
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor import work_causes
+from mesosctl.inspection.status import control_machine
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, merge_problems
 from mesosctl.support.text import format_duration, host_list, plural

@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import datetime
 
 from mesosctl.support.text import format_duration
-from mesosctl.transport import server_time
+from mesosctl.transport.http import server_time
 
 
 def format_age(moment: str) -> str:

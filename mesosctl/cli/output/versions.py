@@ -14,8 +14,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from mesosctl.inspection import unfinished_upgrade
-from mesosctl.inspection.status import UNKNOWN_VERSION
+from mesosctl.inspection.doctor import unfinished_upgrade
+from mesosctl.inspection.status.status import UNKNOWN_VERSION
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
 from mesosctl.model.report import Report, Status

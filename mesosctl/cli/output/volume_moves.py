@@ -16,7 +16,7 @@ from dataclasses import replace
 import click
 
 from mesosctl.cli.output.tasks_and_volumes import describe_volume, format_deleted_volumes, format_volume_fate
-from mesosctl.inspection.lost_agents import format_restore_command
+from mesosctl.inspection.doctor.lost_agents import format_restore_command
 from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.operations.hosts.remove import Departure
 from mesosctl.support.text import printable

@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from mesosctl.inspection.pages import WebUiTunnel, find_web_uis, plan_tunnels
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status.pages import WebUiTunnel, find_web_uis, plan_tunnels
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory import find
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState

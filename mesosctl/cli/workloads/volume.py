@@ -53,7 +53,7 @@ from mesosctl.operations.storage.volumes import (
     require_all_agents_answered,
 )
 from mesosctl.support.text import format_duration, host_list, printable
-from mesosctl.transport import server_time
+from mesosctl.transport.http import server_time
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import DeletedEntry, StoredVolume

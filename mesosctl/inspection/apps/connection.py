@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.state import Instance
     from mesosctl.inspection.apps.logs import TaskLogs
     from mesosctl.model import DeclaredCluster
-    from mesosctl.transport.http import HttpClient, Login
+    from mesosctl.transport.http.client import HttpClient, Login
 
 PASSWORD_VARIABLE = "MESOSCTL_PASSWORD"
 
@@ -373,7 +373,7 @@ class ClusterConnection(ClusterApis):
 
     def _resolve_login(self, user: str, server: str) -> Login:
         """Return the credentials for `NAME` or `NAME:SECRET`, asking for the password if needed. Raises UsageError."""
-        from mesosctl.transport.http import Login
+        from mesosctl.transport.http.client import Login
 
         name, _, reference = user.partition(":")
         if not reference:

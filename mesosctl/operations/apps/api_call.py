@@ -14,7 +14,7 @@ from urllib.parse import quote, unquote
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.support.frozen import frozen
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 
 _MARATHON_PATH = re.compile(r"/v[012](/|$)|/(ping|metrics|logging)/?$")
 _HTTP_TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)

@@ -32,7 +32,7 @@ from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.text import format_duration
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.transport import server_time
+from mesosctl.transport.http import server_time
 
 WAITING_DATA = "waiting-data"
 """The code of the findings that this module reports. A finding stops the command unless its code is given to

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.model import Cluster, Host
 from mesosctl.model.host import SERVER_ROLES
 from mesosctl.operations.base import PlannedRun

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from mesosctl.clients.endpoints import require_vault
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.disasters import detect_lost_data
+from mesosctl.inspection.status.disasters import detect_lost_data
 from mesosctl.inventory.load import read
 from mesosctl.model import DeclaredCluster, Secret
 from mesosctl.operations.backup import control_machine, instances, previous, sealed, secret_keys, trees, znodes

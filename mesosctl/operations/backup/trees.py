@@ -26,7 +26,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from mesosctl.clients.zookeeper import ForeignError
-from mesosctl.inspection.disasters import ABANDONED_NODE
+from mesosctl.inspection.status.disasters import ABANDONED_NODE
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.operations.backup.znodes import INTERNAL_ROOT, ZooKeeper

@@ -25,7 +25,7 @@ from mesosctl.operations.hosts import remove
 from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.storage import volume_moves
 from mesosctl.support.addresses import is_address, is_loopback
-from mesosctl.transport.endpoint import get_ssh_destination
+from mesosctl.transport.configuration.endpoint import get_ssh_destination
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 
 from mesosctl.clients import workloads
 from mesosctl.clients.jobs import runs_by_host
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.model import Host, Role
 from mesosctl.operations.agents.drain import TIMEOUT
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan

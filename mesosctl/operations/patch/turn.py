@@ -18,7 +18,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.engine.failure_causes import raise_refused_login
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.model import Host, Role
 from mesosctl.operations.agents import drain
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed

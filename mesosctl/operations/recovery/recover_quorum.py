@@ -21,7 +21,7 @@ from mesosctl.engine.scripts import render_script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind

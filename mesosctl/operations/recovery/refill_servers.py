@@ -17,7 +17,7 @@ from functools import partial
 from mesosctl import tasks
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.model import Role
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.recovery_steps import make_stop_steps, run_steps

@@ -22,7 +22,7 @@ from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability, MarathonKind
 from mesosctl.model.host import SERVER_ROLES

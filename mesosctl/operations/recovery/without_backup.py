@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.model.host import SERVER_ROLES
 from mesosctl.operations.backup import recovery_steps, znodes
 from mesosctl.operations.backup.recovery_steps import (

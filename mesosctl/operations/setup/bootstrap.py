@@ -18,7 +18,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
-from mesosctl.inspection import disasters
+from mesosctl.inspection.status import disasters
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Status
 from mesosctl.operations import hooks, workflow

@@ -15,8 +15,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.extras import Extra
 from mesosctl.inspection.check import CHECKS, SAFETY, get_check_id, proxy
 from mesosctl.inspection.check.all_checks import run_all_checks
+from mesosctl.inspection.check.deep_survey import gather_deeply
 from mesosctl.inspection.check.edition_advice import fold_into_edition_advice
-from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.package_sources import add_source_facts
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.operations import proxy_gate

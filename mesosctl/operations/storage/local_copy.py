@@ -22,7 +22,7 @@ from pathlib import PurePosixPath
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.scripts import render_script
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.disks import get_agent_headroom
+from mesosctl.inspection.status.disks import get_agent_headroom
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.storage.volume_data import PACK, PRELUDE, connect_to_host
 from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, is_whole_disk

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from mesosctl.engine.failure_causes import raise_refused_login
 from mesosctl.engine.step import Step
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure, Report, Status
 from mesosctl.operations.base import Outcome

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.engine.failure_causes import adapt_fix_to_command
-from mesosctl.inspection import unfinished_upgrade
+from mesosctl.inspection.doctor import unfinished_upgrade
 from mesosctl.model import Host
 from mesosctl.model.distribution import MesosKind
 from mesosctl.model.report import Report

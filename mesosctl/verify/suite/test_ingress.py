@@ -12,7 +12,7 @@ import json
 
 from testinfra.host import Host
 
-from mesosctl.inspection import probe_clients
+from mesosctl.inspection.probes import probe_clients
 from mesosctl.model import Cluster, Role
 from mesosctl.support.text import list_some
 from mesosctl.tasks.sections.ingress import Ingress

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from testinfra.host import Host
 
-from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
+from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
 from mesosctl.support.addresses import is_address

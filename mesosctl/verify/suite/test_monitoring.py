@@ -21,7 +21,7 @@ from mesosctl.support.polling import retry, wait_until
 from mesosctl.tasks.monitoring import access, alertmanager
 from mesosctl.tasks.monitoring.configuration import SCRAPE_SECONDS
 from mesosctl.tasks.sections.monitoring import Monitoring
-from mesosctl.transport.http import HttpAnswer, Login
+from mesosctl.transport.http.client import HttpAnswer, Login
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import fetch
 from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot

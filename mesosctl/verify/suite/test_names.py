@@ -14,7 +14,7 @@ import time
 
 from testinfra.host import Host
 
-from mesosctl.inspection import probe_clients
+from mesosctl.inspection.probes import probe_clients
 from mesosctl.model import Cluster, Role
 from mesosctl.shared.marathon_model.names_trouble import may_be_waiting_for_marathon, parse_findings
 from mesosctl.verify.checks import check

@@ -20,7 +20,7 @@ from mesosctl.clients.errors import Exists, Locked, MarathonError, NotFound, Una
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import HttpClient, Login
+from mesosctl.transport.http.client import HttpClient, Login
 from tests.ports import free_port
 from tests.unit.app_server import serving
 

@@ -40,7 +40,7 @@ from mesosctl.shared.marathon_model.kept_label import sizes_before
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes, volume_violations, with_kept_volumes
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 from mesosctl.support.text import printable
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.unit.app_server import serving
 from tests.unit.apps.answers import (
     BEGUN,

@@ -18,7 +18,7 @@ from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.tasks.mesos.flags import agent_flags
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.unit.agent_bench import Bench, task
 from tests.unit.app_server import serving
 

@@ -12,7 +12,7 @@ import yaml
 from mesosctl.definitions.documents import parse_text
 from mesosctl.definitions.forms import get_form, walk_fields
 from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields
-from mesosctl.inspection.field_lookup import look_up
+from mesosctl.inspection.explain.field_lookup import look_up
 from mesosctl.runtime.executor.task_life import DEFAULT_KILL_GRACE_SECONDS
 from mesosctl.shared.marathon_model import App, parse_app, parse_pod
 from mesosctl.shared.marathon_model.job import JobSpec

@@ -9,7 +9,7 @@ from aiohttp import web
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.residents import Residents
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.unit.fake_server import play, served
 
 

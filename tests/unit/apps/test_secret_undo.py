@@ -8,7 +8,7 @@ import pytest
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretUndo
 from mesosctl.shared.marathon_model.answers.secrets import PreviousValue, SecretList, SecretStatus
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.unit.app_server import serving
 
 

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 from mesosctl.cli.output.times import format_age
-from mesosctl.transport import server_time
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http import server_time
+from mesosctl.transport.http.client import HttpClient
 from tests.unit.app_server import serving
 
 LOCAL = 1_000_000_000

@@ -11,8 +11,8 @@ import pytest
 
 from mesosctl.distribution.offline import requirements
 from mesosctl.facts import Facts
-from mesosctl.inspection import work_causes
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor import work_causes
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory.load import read_bytes
 from mesosctl.resources.types import Packages
 from mesosctl.runtime.ingress import pem

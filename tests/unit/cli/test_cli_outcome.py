@@ -15,7 +15,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import make_typical_facts
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.model.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from mesosctl.cli.diagnose.explain import explain
 from mesosctl.errors import UsageError
-from mesosctl.inspection import manual
+from mesosctl.inspection.explain import manual
 
 ROOT = Path(__file__).parents[3]
 PAGE = "# Jobs\n\n## Run `a` job\n\n```sh\n# a comment\n```\n\n### Details\n\nMore.\n\n## Other\n"
@@ -22,7 +22,7 @@ def installed(tmp_path, monkeypatch):
     (folder / "README.md").write_text("# Contents\n")
     (folder / "jobs.md").write_text(PAGE)
     monkeypatch.setattr(
-        manual, "__file__", str(tmp_path / "lib/python3.11/site-packages/mesosctl/inspection/manual.py")
+        manual, "__file__", str(tmp_path / "lib/python3.11/site-packages/mesosctl/inspection/explain/manual.py")
     )
 
 

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.cli.session import Session
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import MastersHealth
 from tests.unit.fake_hosts import FakeHosts

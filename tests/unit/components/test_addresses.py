@@ -22,7 +22,7 @@ from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.network import hosts_file
 from mesosctl.tasks.safety_checks import agents, machines
 from mesosctl.tasks.safety_checks.network import check_addresses
-from mesosctl.transport.endpoint import Endpoints
+from mesosctl.transport.configuration.endpoint import Endpoints
 
 MASTER, AGENT = "10.0.0.11", "10.0.0.21"
 FORWARDED = (("master", 2201), ("agent", 2202))

@@ -29,7 +29,7 @@ from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import closing, edit, opening, rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.safety_checks.firewall import find_refusals
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests import needs
 
 INVENTORY = """\

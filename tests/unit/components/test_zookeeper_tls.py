@@ -16,8 +16,8 @@ from mesosctl.engine.scripts import render_script
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.inspection.check import zookeeper_tls
-from mesosctl.inspection.doctor import diagnose
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor.causes import diagnose
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import TlsPhase
 from mesosctl.problems import Severity

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.doctor import diagnose
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor.causes import diagnose
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.ingress import component as ingress
 from mesosctl.tasks.names import component as names

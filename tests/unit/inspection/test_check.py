@@ -29,10 +29,10 @@ from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialRes
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection import doctor
 from mesosctl.inspection.check import CHECKS, get_check_id, repair
 from mesosctl.inspection.check.all_checks import run_all_checks, run_fault_checks
 from mesosctl.inspection.check.host import parse_java_release
+from mesosctl.inspection.doctor import causes as doctor
 from mesosctl.model import (
     Authentication,
     Cluster,

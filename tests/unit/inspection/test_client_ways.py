@@ -10,8 +10,8 @@ import pytest
 
 from mesosctl.facts import make_typical_facts, network
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.client_ways import ClientProbeResults
-from mesosctl.inspection.probe_clients import parse_name_results, parse_url_results
+from mesosctl.inspection.doctor.client_ways import ClientProbeResults
+from mesosctl.inspection.probes.probe_clients import parse_name_results, parse_url_results
 from mesosctl.inventory.load import read_bytes
 from mesosctl.tasks.names import component, service
 

@@ -6,7 +6,7 @@ import pytest
 
 from mesosctl.facts import docker, make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.docker_restarts import find_causes, find_warnings
+from mesosctl.inspection.doctor.docker_restarts import find_causes, find_warnings
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, InstanceCounts
 
 RESTART = "docker_restart 2026-01-31T12:00:00 2026-01-31T12:00:11"

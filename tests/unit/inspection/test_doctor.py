@@ -14,9 +14,9 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection import disks
-from mesosctl.inspection.doctor import describe_effects, diagnose
-from mesosctl.inspection.status import ClusterStatus, parse_host_status
+from mesosctl.inspection.doctor.causes import describe_effects, diagnose
+from mesosctl.inspection.status import disks
+from mesosctl.inspection.status.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem

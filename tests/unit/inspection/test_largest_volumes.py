@@ -11,7 +11,8 @@ import pytest
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import disks, largest_volumes
+from mesosctl.inspection.doctor import largest_volumes
+from mesosctl.inspection.status import disks
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.shared.disk_space import DiskSpace
 from mesosctl.tasks.status import HostStatus

@@ -10,8 +10,8 @@ import pytest
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.master import Agent, AgentRoster
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import lost_agents
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor import lost_agents
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem

@@ -18,7 +18,7 @@ from mesosctl.errors import UsageError
 from mesosctl.inspection.logs import LogLine, LogReader, Since, find_component, parse_since
 from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
-from mesosctl.transport.shell import ends_with_exit
+from mesosctl.transport.sessions.shell import ends_with_exit
 from mesosctl.verify.backend import Backend, SuiteHost
 from mesosctl.verify.commands import COMMANDS_AT_ONCE, run_together
 from mesosctl.verify.host_names import resolve_node_names

@@ -10,11 +10,12 @@ import pytest
 from mesosctl.cli.diagnose import doctor
 from mesosctl.engine import gather
 from mesosctl.facts import ListeningPort, make_typical_facts
-from mesosctl.inspection import second_look, status
+from mesosctl.inspection.check import second_look
 from mesosctl.inspection.check.all_checks import run_fault_checks
-from mesosctl.inspection.doctor_run import Examination
+from mesosctl.inspection.doctor.run import Examination
 from mesosctl.inspection.overload import find_overloaded
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status import status
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Severity
 from mesosctl.tasks.mesos.master import MastersHealth

@@ -10,8 +10,8 @@ import pytest
 
 from mesosctl.cli.output import status_table
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import work_causes
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor import work_causes
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.tasks.marathon import component

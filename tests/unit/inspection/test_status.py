@@ -15,7 +15,7 @@ from mesosctl import tasks
 from mesosctl.cli.output import status_table
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.status import ClusterStatus, parse_host_status
+from mesosctl.inspection.status.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.parts import services

@@ -19,11 +19,11 @@ from mesosctl.cli.output.health_lines import format_expiry_notices, format_troub
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import work_causes
-from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import diagnose, find_faulty_hosts
-from mesosctl.inspection.doctor_run import Examination
-from mesosctl.inspection.status import ClusterStatus, parse_host_status
+from mesosctl.inspection.doctor import work_causes
+from mesosctl.inspection.doctor.causes import diagnose, find_faulty_hosts
+from mesosctl.inspection.doctor.run import Examination
+from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict
+from mesosctl.inspection.status.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.problems import Problem
 from mesosctl.security import certificates

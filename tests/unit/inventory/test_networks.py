@@ -23,7 +23,7 @@ from mesosctl.resources.types import File
 from mesosctl.runtime.http.local_peers import find_local_peer
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.docker import bridge, first_start
-from mesosctl.transport.endpoint import Endpoints
+from mesosctl.transport.configuration.endpoint import Endpoints
 from tests import needs
 
 

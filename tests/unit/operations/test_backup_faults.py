@@ -10,7 +10,7 @@ import pytest
 from mesosctl.clients.residents import Residents
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
-from mesosctl.inspection.empty_volumes import describe_loss
+from mesosctl.inspection.doctor.empty_volumes import describe_loss
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, instances, partial, previous, saved_apps, sealed, trees
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, UnsavedInstance

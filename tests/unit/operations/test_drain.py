@@ -19,7 +19,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
-from mesosctl.transport.http import HttpClient
+from mesosctl.transport.http.client import HttpClient
 from tests.unit.app_server import serving
 from tests.unit.operations.agents import AGENT, agent
 

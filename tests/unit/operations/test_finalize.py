@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.proxy.docker import DROP_IN
 from mesosctl.tasks.status import HostStatus

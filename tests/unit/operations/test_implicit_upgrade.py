@@ -9,7 +9,7 @@ import yaml
 
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.operations.upgrade import steps
 from mesosctl.resources.types import Archive
 from mesosctl.tasks.status import HostStatus

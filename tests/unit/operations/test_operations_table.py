@@ -26,7 +26,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.clients.volumes import Task
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.operations import runner
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
@@ -35,7 +35,7 @@ from mesosctl.operations.events import Events
 from mesosctl.operations.hosts import replace
 from mesosctl.problems.accepted import Accepted
 from mesosctl.shared.marathon_model.answers.residents import Resident, ResidentList, SiteVolume, VolumeSite
-from mesosctl.transport.http import HttpAnswer
+from mesosctl.transport.http.client import HttpAnswer
 from tests.unit.cli.command_line import commands
 from tests.unit.expected_files import assert_same
 from tests.unit.fake_workload import APPS, INVENTORY, JOBS, FakeWorkload

@@ -18,9 +18,9 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory
-from mesosctl.inspection import disasters
-from mesosctl.inspection.doctor import diagnose
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor.causes import diagnose
+from mesosctl.inspection.status import disasters
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.backup import server_files, trees, znodes
 from mesosctl.operations.backup.contents import Data, Znode

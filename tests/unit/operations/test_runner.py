@@ -69,7 +69,7 @@ def test_nothing_is_written_if_a_check_of_a_written_stage_refuses(line, mesosctl
     prepare(line)
     monkeypatch.setattr("mesosctl.cli.maintain.services.wait_until_settled", Mock())
     monkeypatch.setattr("mesosctl.cli.maintain.services.status_table", Mock())
-    monkeypatch.setattr("mesosctl.inspection.status.is_host_working", lambda host: True)
+    monkeypatch.setattr("mesosctl.inspection.status.status.is_host_working", lambda host: True)
     if line == "rollback -y":
         former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], missing_features=())
         monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)

@@ -7,7 +7,8 @@ import pytest
 
 from mesosctl.cli.output import versions
 from mesosctl.errors import ExitCode
-from mesosctl.inspection import status, unfinished_upgrade
+from mesosctl.inspection.doctor import unfinished_upgrade
+from mesosctl.inspection.status import status
 from mesosctl.tasks.status import HostStatus, ServiceState
 from tests.unit.fake_hosts import FakeHosts
 

@@ -17,7 +17,7 @@ from mesosctl.runtime import tls
 from mesosctl.runtime.framework import example
 from mesosctl.runtime.marathon import tls as marathon_tls
 from mesosctl.shared import client_tls
-from mesosctl.transport import http
+from mesosctl.transport.http import client as http
 
 PACKAGE = Path(mesosctl.__file__).parent
 HOST = "server.test"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import status
+from mesosctl.inspection.status import status
 from mesosctl.model import Role
 from mesosctl.operations.access import secure
 from mesosctl.security import vault

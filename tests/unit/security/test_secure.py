@@ -18,8 +18,8 @@ from mesosctl.clients import endpoints
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
-from mesosctl.inspection.doctor import diagnose
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.doctor.causes import diagnose
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.model import Cluster, Role, Tls

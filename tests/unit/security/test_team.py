@@ -19,7 +19,7 @@ from mesosctl.model.vault import OPERATOR, fingerprint
 from mesosctl.operations.access import revocation
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import PASSWORDS, RECORD, RESOURCE_NAMES
-from mesosctl.transport.http import HttpClient, Login
+from mesosctl.transport.http.client import HttpClient, Login
 from tests.unit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
 GROWN = inventory(("a1", "a2"))

@@ -4,7 +4,7 @@ import errno
 
 import pytest
 
-from mesosctl.transport.openssh_log import LoginLog
+from mesosctl.transport.openssh.log import LoginLog
 from mesosctl.transport.sockets import _make_connect_error
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from mesosctl.transport.login_answers import is_password_prompt, remove_control_characters
-from mesosctl.transport.openssh_relay import find_host_key
+from mesosctl.transport.logins.login_answers import is_password_prompt, remove_control_characters
+from mesosctl.transport.openssh.relay import find_host_key
 
 
 @pytest.mark.parametrize(

@@ -17,8 +17,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from mesosctl.errors import MesosctlError
-from mesosctl.transport import ssh_config
-from mesosctl.transport.ssh_config import NO_AGENT, Settings, SshConfiguration
+from mesosctl.transport.configuration import ssh_config
+from mesosctl.transport.configuration.ssh_config import NO_AGENT, Settings, SshConfiguration
 from tests import needs
 
 SSH = shutil.which("ssh")

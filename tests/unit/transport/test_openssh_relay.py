@@ -7,7 +7,7 @@ from unittest import mock
 
 import pytest
 
-from mesosctl.transport.openssh_relay import Relay
+from mesosctl.transport.openssh.relay import Relay
 from mesosctl.transport.sockets import BufferedSocket, SilentPeer
 
 GREETING = b"SSH-2.0-OpenSSH_9.2\r\n"

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from mesosctl.transport.prompts import MAX_ATTEMPTS, Prompts, Purpose, Question, Reply
+from mesosctl.transport.logins.prompts import MAX_ATTEMPTS, Prompts, Purpose, Question, Reply
 
 HOSTS = [f"h{number}" for number in range(20)]
 

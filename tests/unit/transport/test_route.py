@@ -12,16 +12,16 @@ import pytest
 
 import mesosctl
 from mesosctl.cli.output import status_table
-from mesosctl.inspection import pages
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status import pages
+from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.status import HostStatus
-from mesosctl.transport import route
-from mesosctl.transport.route import Routes, Way
+from mesosctl.transport.http import route
+from mesosctl.transport.http.route import Routes, Way
 from tests.advice import commands_in, parse
 
 PACKAGE = Path(mesosctl.__file__).parent
@@ -126,9 +126,9 @@ CONNECTING = {
 MAY_CONNECT = {
     ("clients/apis.py", "HttpClient"): "dials with Routes, unless --marathon has given a URL",
     ("clients/zookeeper.py", "KazooClient"): "dials with Routes",
-    ("inspection/agent_probes.py", "HttpClient"): "dials with SshRoute",
-    ("inspection/probe_route.py", "Forwarder"): "sees the agents as the leading master does",
-    ("inspection/probe_route.py", "dial_directly"): "only if sshd does not forward, and Routes allows it",
+    ("inspection/probes/agent_probes.py", "HttpClient"): "dials with SshRoute",
+    ("inspection/probes/probe_route.py", "Forwarder"): "sees the agents as the leading master does",
+    ("inspection/probes/probe_route.py", "dial_directly"): "only if sshd does not forward, and Routes allows it",
 }
 OUTSIDE_THE_RULE = ("runtime/", "transport/", "dev/", "lab/", "distribution/")
 """They run on the hosts, implement the rule, or connect to this machine's own programs and to download sites."""

@@ -11,10 +11,10 @@ import pytest
 
 from mesosctl.model import Cluster, Host, Ssh
 from mesosctl.model.known_hosts import SYSTEM_ROUTE_COMMENT
-from mesosctl.transport import config_warnings, ssh_config
-from mesosctl.transport.endpoint import Endpoints
-from mesosctl.transport.host_keys import TrustedKeys
-from mesosctl.transport.login import describe_control_connection_steps
+from mesosctl.transport.configuration import config_warnings, ssh_config
+from mesosctl.transport.configuration.endpoint import Endpoints
+from mesosctl.transport.logins.login import describe_control_connection_steps
+from mesosctl.transport.trust.host_keys import TrustedKeys
 
 pytestmark = pytest.mark.needs("ssh")
 

@@ -15,11 +15,11 @@ from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.parts import key_files as keys
 from mesosctl.transport import TransportError
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint
+from mesosctl.transport.configuration.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.host_key_scan import HostKeyScan, State, list_stored_keys, store
-from mesosctl.transport.host_keys import HostKey, StoredKeys, TrustedKeys, parse_key, verify_host_key
-from mesosctl.transport.session import LineSplitter
-from mesosctl.transport.sudo import RootLauncher
+from mesosctl.transport.sessions.session import LineSplitter
+from mesosctl.transport.sessions.sudo import RootLauncher
+from mesosctl.transport.trust.host_keys import HostKey, StoredKeys, TrustedKeys, parse_key, verify_host_key
 
 ED = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f"
 OTHER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB8eHRwbGhkYFxYVFBMSERAPDg0MCwoJCAcGBQQDAgEA"

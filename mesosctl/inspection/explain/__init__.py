@@ -1,0 +1,1 @@
+"""Looks up fields, inventory keys and pages of the manual, for `mesosctl explain`."""

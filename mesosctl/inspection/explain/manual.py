@@ -1,0 +1,81 @@
+"""Reads pages of the manual, for `mesosctl explain docs/PAGE.md`.
+
+Messages refer to the manual by that command, because a user who has installed mesosctl with pipx has no checkout. The
+installed package contains the pages (see `data-files` in pyproject.toml).
+"""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from mesosctl.errors import UsageError
+
+CONTENTS = "README.md"
+_INSTALLED_FOLDER = "share/doc/mesosctl"
+
+
+def is_reference(name: str) -> bool:
+    """Return whether a name refers to the manual, like `docs`, `docs/jobs.md` or `jobs.md#schedules`."""
+    page = name.partition("#")[0]
+    return page.rstrip("/") == "docs" or page.startswith("docs/") or page.endswith(".md")
+
+
+def read(reference: str) -> str:
+    """Return the Markdown of a page, or of one section if `reference` ends in `#anchor`. Raises UsageError."""
+    name, _, anchor = reference.partition("#")
+    name = name.removeprefix("../").removeprefix("docs").lstrip("/") or CONTENTS
+    name = name if name.endswith(".md") else f"{name}.md"
+
+    folder = _find_folder()
+    pages = {path.relative_to(folder).as_posix(): path for path in folder.glob("**/*.md")}
+    # The reference pages link to each other without their folder.
+    page = pages.get(name) or pages.get(f"reference/{name}")
+    if page is None:
+        similar = "".join(f"did you mean docs/{other}? " for other in difflib.get_close_matches(name, pages, n=1))
+        raise UsageError(f"the manual has no page docs/{name}", fix=f"{similar}`mesosctl explain docs` lists the pages")
+
+    text = page.read_text(encoding="utf-8")
+    return _extract_section(text, anchor, name) if anchor else text
+
+
+def _extract_section(text: str, anchor: str, page_name: str) -> str:
+    """Return the section with this anchor, including its subsections. Raises UsageError if there is none."""
+    lines = text.splitlines(keepends=True)
+    headings = list(_iter_headings(lines))
+    for start, level, heading_anchor in headings:
+        if heading_anchor == anchor:
+            ends = (number for number, other_level, _ in headings if number > start and other_level <= level)
+            return "".join(lines[start : next(ends, len(lines))]).rstrip() + "\n"
+
+    anchors = ", ".join(heading_anchor for _, level, heading_anchor in headings if level == 2)
+    raise UsageError(f"docs/{page_name} has no section #{anchor}", fix=f"leave it out, or choose one of: {anchors}")
+
+
+def _iter_headings(lines: list[str]) -> Iterator[tuple[int, int, str]]:
+    """Yield the line's index, the level and the anchor of each heading. Anchors are made as on GitHub."""
+    is_in_code_block = False
+    for number, line in enumerate(lines):
+        if line.lstrip().startswith("```"):
+            is_in_code_block = not is_in_code_block
+        elif not is_in_code_block and (heading := re.match(r"(#+) (.+)", line)):
+            yield number, len(heading[1]), re.sub(r"[^\w\- ]", "", heading[2].lower()).replace(" ", "-")
+
+
+def _find_folder() -> Path:
+    """Return the manual's folder: docs/ in a checkout, or else the installed copy. Raises UsageError."""
+    package = Path(__file__).resolve().parents[2]
+    checkout = package.parent
+    if (checkout / "pyproject.toml").is_file() and (checkout / "docs").is_dir():
+        return checkout / "docs"
+
+    # pip puts data files below the installation's prefix, which is one of the folders that contain the package.
+    for prefix in package.parents:
+        if (prefix / _INSTALLED_FOLDER / CONTENTS).is_file():
+            return prefix / _INSTALLED_FOLDER
+    raise UsageError(
+        "this installation of mesosctl does not contain the manual",
+        fix="install it again from a complete clone of the repository, or read the folder docs/ there",
+    )

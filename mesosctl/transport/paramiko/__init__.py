@@ -1,0 +1,1 @@
+"""The built-in SSH client, made of Fabric and Paramiko. Start at `client`."""

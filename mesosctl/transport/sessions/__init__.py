@@ -1,0 +1,1 @@
+"""Runs commands as root on a connection that has logged in."""

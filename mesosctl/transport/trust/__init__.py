@@ -1,0 +1,1 @@
+"""Verifies a server's host key or host certificate against the stored ones."""
