@@ -12,11 +12,11 @@ PYTEST := $(BIN)/pytest --durations=15
 # Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
 UNIT_TESTS := PYTHONHASHSEED=0 $(PYTEST) tests/unit
 ONE_APP := tests/integration/test_demo.py
-HOSTS_NEED := $(shell sh tests/why-no-hosts.sh)
+HOSTS_NEED := $(shell sh tests/helpers/tiers/why-no-hosts.sh)
 REPORTS := $(VENV)/reports
 # With COMPLETE=1, as in CI, a skipped test is a failure.
-LEFT_OUT := $(BIN)/python -m tests.left_out $(if $(COMPLETE),--complete)
-# The newest Python that we support. It is pinned, like the newest ansible-core in tests/newest-tools.txt, so that
+LEFT_OUT := $(BIN)/python -m tests.helpers.tiers.left_out $(if $(COMPLETE),--complete)
+# The newest Python that we support. It is pinned, like the newest ansible-core in tests/helpers/tiers/newest-tools.txt, so that
 # somebody else's release cannot break CI. `make test-slow PART=versions` tries whatever is newest today.
 NEWEST_PYTHON := 3.15.1
 NEWEST := $(VENV)/newest
@@ -30,14 +30,14 @@ unexport PYTHONDONTWRITEBYTECODE
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
 	@echo "This machine cannot make hosts: they need $(HOSTS_NEED)."
-	@$(BIN)/python -m tests.demo_without_hosts up build/$(LAB)
+	@$(BIN)/python -m tests.helpers.tiers.demo_without_hosts up build/$(LAB)
 
 demo-down: $(VENV)/.dev
-	@$(BIN)/python -m tests.demo_without_hosts down build/$(LAB)
+	@$(BIN)/python -m tests.helpers.tiers.demo_without_hosts down build/$(LAB)
 else
 # The hosts are new and on this machine, so nobody has to compare their keys.
 demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind a proxy, with the guide's nginx app
-	$(BIN)/python -m tests.demo up $(LAB)
+	$(BIN)/python -m tests.helpers.tiers.demo up $(LAB)
 	@cat $(LAB).yaml
 	$(BIN)/mesosctl hosts trust $(LAB).yaml --yes
 	$(BIN)/mesosctl bootstrap $(LAB).yaml --yes
@@ -45,11 +45,11 @@ demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind 
 	$(BIN)/mesosctl lab load --name $(LAB) nginx
 	$(BIN)/mesosctl app apply -i $(LAB).yaml examples/nginx.json
 	$(BIN)/mesosctl verify $(LAB).yaml
-	@$(BIN)/python -m tests.demo show $(LAB)
+	@$(BIN)/python -m tests.helpers.tiers.demo show $(LAB)
 	@echo "Look around with: $(BIN)/mesosctl status $(LAB).yaml. Remove the hosts with: make demo-down"
 
 demo-down: $(VENV)/.dev
-	$(BIN)/python -m tests.demo down $(LAB)
+	$(BIN)/python -m tests.helpers.tiers.demo down $(LAB)
 endif
 
 # It needs neither root, system packages, Docker nor the history. mypy uses one core, so it runs beside the unit tests.
@@ -82,18 +82,18 @@ test-programs: $(if $(HOSTS_NEED),,system) compiled  ## ansible-lint, the manual
 # Chromium drops its requests whenever a network interface appears, so the pages are tested after the labs.
 test-hosts: export MESOSCTL_TESTS_ANSIBLE = $(abspath $(NEWEST))/bin
 test-hosts: system compiled newest  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
-	sh tests/install-system-packages.sh $(FOR_HOSTS)
+	sh tests/helpers/tiers/install-system-packages.sh $(FOR_HOSTS)
 	$(PYTEST) -n 2 -m 'hosts and not slow and not browser' --junitxml $(REPORTS)/hosts.xml --ignore tests/unit tests
 	$(PYTEST) -n 3 -m 'browser and not slow' --junitxml $(REPORTS)/browser.xml tests/integration
 	@$(LEFT_OUT) $(REPORTS)/hosts.xml $(REPORTS)/browser.xml
 
 # It continues where a run of the same commit stopped. AGAIN=1, as in CI, also runs what has passed.
 test-slow: export MESOSCTL_TESTS_NEWEST_PYTHON = $(abspath $(VENV))/python-latest/bin/python
-test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/slow_parts.py for some of it
-	sh tests/install-system-packages.sh $(FOR_HOSTS) btrfs-progs createrepo-c dnf docker-registry golang-go gpg \
+test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/helpers/tiers/slow_parts.py for some of it
+	sh tests/helpers/tiers/install-system-packages.sh $(FOR_HOSTS) btrfs-progs createrepo-c dnf docker-registry golang-go gpg \
 		krb5-admin-server krb5-kdc krb5-user musl-tools rpm user-mode-linux xfsprogs
-	$(BIN)/python -m tests.install_python $(VENV)/python-latest
-	PYTHONHASHSEED=0 $(BIN)/python -m tests.slow_run $(if $(AGAIN),--again) $(if $(COMPLETE),--complete) $(PART)
+	$(BIN)/python -m tests.helpers.tiers.install_python $(VENV)/python-latest
+	PYTHONHASHSEED=0 $(BIN)/python -m tests.helpers.tiers.slow_run $(if $(AGAIN),--again) $(if $(COMPLETE),--complete) $(PART)
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
 compiled: $(VENV)/.ready
@@ -147,7 +147,7 @@ bench-runtime: system $(VENV)/.ready $(filter-out none,$(NOMAD))  ## Speed of th
 	$(BIN)/python -m tests.bench.limits
 
 chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhile; FAULTS="kill-master disk-agent" for some
-	sh tests/install-system-packages.sh libfaketime
+	sh tests/helpers/tiers/install-system-packages.sh libfaketime
 	$(BIN)/python -m tests.chaos --json chaos.json $(FAULTS)
 	$(if $(FAULTS),,$(BIN)/python -m tests.chaos.outages)
 	$(if $(FAULTS),,$(BIN)/python -m tests.chaos.cuts)
@@ -164,18 +164,18 @@ $(VENV)/docs/.ready: pyproject.toml
 	touch $@
 
 system:
-	@sh tests/install-system-packages.sh
+	@sh tests/helpers/tiers/install-system-packages.sh
 
 newest: $(NEWEST)/.python-$(NEWEST_PYTHON)
 
 # A second virtual environment, with the newest Python and the newest ansible-core. Its other packages have the same
 # versions as in the first, because hosts get the control machine's versions and both environments manage one lab.
-$(NEWEST)/.python-$(NEWEST_PYTHON): pyproject.toml tests/newest-tools.txt | $(VENV)/.ready
-	$(BIN)/python -m tests.install_python $(VENV)/python-pinned $(NEWEST_PYTHON)
+$(NEWEST)/.python-$(NEWEST_PYTHON): pyproject.toml tests/helpers/tiers/newest-tools.txt | $(VENV)/.ready
+	$(BIN)/python -m tests.helpers.tiers.install_python $(VENV)/python-pinned $(NEWEST_PYTHON)
 	$(VENV)/python-pinned/bin/python -m venv --clear $(NEWEST)
 	$(BIN)/pip freeze --exclude-editable --exclude ansible-core --exclude resolvelib >$(NEWEST)/constraints.txt
 	$(NEWEST)/bin/pip install --quiet --no-compile --constraint $(NEWEST)/constraints.txt \
-		--requirement tests/newest-tools.txt --editable '.[dev]'
+		--requirement tests/helpers/tiers/newest-tools.txt --editable '.[dev]'
 	touch $@
 
 $(VENV)/.ready: $(VENV)/.dev

@@ -14,7 +14,8 @@ from mesosctl import lab
 from mesosctl.cli import GC_THRESHOLD
 from mesosctl.lab import ImageKind, Lab, Release, UserImage
 from mesosctl.lab.state import lab_state
-from tests import bystanders, needs, slow_parts
+from tests.helpers.sites import bystanders
+from tests.helpers.tiers import needs, slow_parts
 
 try:
     import hypothesis
@@ -22,7 +23,7 @@ try:
     from hypothesis.internal.conjecture import providers
     from hypothesis.internal.constants_ast import Constants
 
-    from tests.scheduling import SCENARIOS, SHARED, Groups, assign_tier, group_of, turn
+    from tests.helpers.tiers.scheduling import SCENARIOS, SHARED, Groups, assign_tier, group_of, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 

@@ -18,5 +18,5 @@ operation that only applies steps.
     record.py         stores the cluster record on the hosts of ZooKeeper and the masters
 
 The runner's other checks are in `preconditions.py`, `membership.py`, `proxy_gate.py` and `dependents/`.
-`tests/unit/fake_hosts.py` runs operations without SSH.
+`tests/helpers/toolkit/fake_hosts.py` runs operations without SSH.
 """

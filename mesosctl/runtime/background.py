@@ -9,7 +9,8 @@ has stopped. So choose one of these functions instead of `asyncio.create_task`:
     run_until_one_ends    the main parts of a server                           the caller gets the exception
     start_one_off         the work for one request, connection or container    it is logged; nothing else happens
 
-`tests/unit/test_background_tasks.py` fails if a server starts a task in another way and never reads the task's result.
+`tests/unit/servers/test_background_tasks.py` fails if a server starts a task in another way and never reads the task's
+result.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ from mesosctl.runtime.master.allocator import Allocation, Allocator, AllocatorOp
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.resources import Resources
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 
 def measure(agents: int, frameworks: int) -> dict[str, float]:

@@ -31,10 +31,10 @@ from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
 from mesosctl.shared.marathon_model.ingress import Upstream
 from mesosctl.shared.marathon_model.names import NamedApp, NamedTask, VipRoute
 from tests.bench import processes
-from tests.ports import free_port
-from tests.server_certificates import chain_for
-from tests.stand_in_marathon import StandInMarathon
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.runtime.stand_in_marathon import StandInMarathon
+from tests.helpers.sites.server_certificates import chain_for
+from tests.helpers.waiting import eventually
 
 TASKS = 10
 _INGRESS_ADDRESS, _RESOLVER, _UPSTREAM = "127.0.55.1", "127.0.55.2", "127.0.55.3"

@@ -31,9 +31,9 @@ from typing import Any, NamedTuple, TypeVar
 import aiohttp
 
 from mesosctl.runtime.balancing.follower import MarathonFollower
-from tests import processes
 from tests.bench.beside_nomad import GET_NOMAD, NAMESPACES, THIS_CHECKOUT, cgroups_of_nomad, remove_cgroups_of_nomad
-from tests.waiting import eventually
+from tests.helpers import processes
+from tests.helpers.waiting import eventually
 
 T = TypeVar("T")
 

@@ -23,7 +23,7 @@ import asyncssh
 
 from tests.bench.measure import Sample, measure
 from tests.bench.targets import inventory
-from tests.ports import free_port
+from tests.helpers.ports import free_port
 
 BEGIN = re.compile(r"echo (\w+)-'begin'")
 """What every program prints first."""

@@ -23,10 +23,10 @@ from itertools import cycle
 from pathlib import Path
 from typing import Any
 
-from tests import processes
 from tests.bench.beside_nomad import NAMESPACES, THIS_CHECKOUT
 from tests.bench.failover import RESTART_SECONDS, until
 from tests.bench.lost_host import ONLY_AGENT, SERVERS, TASK, Bundled, Hosts, call, ip
+from tests.helpers import processes
 
 AGENTS = (*SERVERS, ONLY_AGENT)
 LOOPS_PER_CORE = 4

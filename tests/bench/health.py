@@ -35,11 +35,11 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
-from tests import at_limits
 from tests.bench import marathon as marathons
 from tests.bench.framework import Framework, task
 from tests.bench.master import HOST, LIMIT, Master, SwarmProcesses, allow_files, wait_until
 from tests.bench.processes import thread_seconds
+from tests.helpers import at_limits
 from tests.integration.marathon import Marathon, site
 
 INTERVAL = 0.05

@@ -19,12 +19,12 @@ from typing import Any, NamedTuple
 
 from mesosctl.runtime.master.validation import call_limits
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
-from tests import at_limits
 from tests.bench import health
 from tests.bench.framework import Framework, task
 from tests.bench.marathon import start_leading, wait_until_deployed
 from tests.bench.master import HOST, LIMIT, wait_until
 from tests.bench.processes import cpu_seconds, megabytes
+from tests.helpers import at_limits
 from tests.integration.marathon import Marathon, site
 
 ADDRESS_SPACE = 2 * 2**30

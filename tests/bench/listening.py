@@ -16,8 +16,8 @@ from pathlib import Path
 
 from tests.bench.measure import measure as measure_process
 from tests.bench.processes import cpu_seconds
-from tests.ports import free_port
-from tests.waiting import eventually, is_listening
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually, is_listening
 
 LIMIT = 60.0
 

@@ -23,10 +23,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from tests import processes
 from tests.bench.beside_nomad import GET_NOMAD, NAMESPACES, THIS_CHECKOUT
 from tests.bench.failover import until
-from tests.waiting import eventually
+from tests.helpers import processes
+from tests.helpers.waiting import eventually
 
 SERVERS, ONLY_AGENT = (1, 2, 3), 4
 """As in the tutorial, the servers are agents too."""

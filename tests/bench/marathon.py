@@ -17,9 +17,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests import at_limits
 from tests.bench.master import LIMIT, Master, SwarmProcesses, wait_until
 from tests.bench.processes import cpu_seconds, megabytes
+from tests.helpers import at_limits
 from tests.integration.marathon import Marathon, site
 from tests.integration.zookeeper import ZooKeeper
 

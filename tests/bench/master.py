@@ -30,8 +30,8 @@ import msgspec
 from tests.bench.fake_agents import FRAMEWORK
 from tests.bench.framework import Framework, task
 from tests.bench.processes import cpu_seconds, megabytes
-from tests.ports import free_port
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 
 LIMIT = 600.0
 """Seconds after which the bench gives up."""

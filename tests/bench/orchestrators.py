@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 SLEEPER = "sleep 1000"
 CPU_SHARE, MEM = 0.005, 10

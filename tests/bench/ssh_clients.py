@@ -30,10 +30,8 @@ Rounds = list[tuple[report.Measured, report.Measured]]
 
 def prepare_mesosctl(name: str, client: str, checkout: Path, targets: Targets, folder: Path) -> Contender:
     """Return a contender that runs a compiled copy of a checkout, as pip would leave it."""
-    for package in ("mesosctl", "tests/bench"):
-        shutil.copytree(checkout / package, folder / package)
-    for module in (checkout / "tests").glob("*.py"):
-        shutil.copy(module, folder / "tests")
+    for package in ("mesosctl", "tests"):
+        shutil.copytree(checkout / package, folder / package, ignore=shutil.ignore_patterns("unit"))
     compileall.compile_dir(folder, quiet=1)
 
     hosts = targets.list

@@ -30,7 +30,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
-from tests.unit.master_cluster import FRAMEWORK, INFO, MASTER, Cluster
+from tests.helpers.runtime.master_cluster import FRAMEWORK, INFO, MASTER, Cluster
 
 PATHS = ("/state", "/state-summary", "/slaves", "/tasks?limit=-1", "/roles", "/metrics/snapshot")
 JSON, PROTOBUF = "application/json", "application/x-protobuf"

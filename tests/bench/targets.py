@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
 
-from tests.ports import free_port
-from tests.waiting import wait_for_port
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import wait_for_port
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin") or "sshd"
 STATE = Path("/var/lib/mesosctl")

@@ -16,7 +16,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 NAME = "site.example.com"
 PASSWORD = "moved with its app"

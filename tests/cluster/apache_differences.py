@@ -11,7 +11,7 @@ from typing import Any
 
 from mesosctl.errors import ExitCode
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 SMALL = {"cpus": 0.1, "mem": 32}
 CLEANS_UP = 'trap "echo term; sleep 2; echo clean; exit" TERM QUIT; echo up; while sleep 0.2; do :; done'

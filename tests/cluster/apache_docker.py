@@ -7,9 +7,9 @@ from collections.abc import Sequence
 
 import yaml
 
-from tests import lab_proxy
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.waiting import eventually
 
 PROXY = "127.0.0.99:3128"
 APP = "/restarted"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.cluster import apache_data, apache_differences, apache_docker, apache_secrets
 from tests.cluster.apache import AGENTS, SPARE
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 
 def task_ids(cluster: Cluster) -> set[str]:

@@ -19,7 +19,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
 from tests.cluster.apache import AGENTS, ROLES
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 VALUE = b"nobody-may-read-this-value-1234567890"
 DIGEST = hashlib.sha256(VALUE).hexdigest()

@@ -12,7 +12,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import Lab
 from mesosctl.model.distribution import Platform
 from tests.cluster.conftest import Cluster, page
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 HOST = Platform(interpreter="/usr/bin/python3.11", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
 ACCEPTED = ("--accept", "zookeeper-foreign", "--accept", "mesos-foreign")

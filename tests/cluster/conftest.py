@@ -21,12 +21,13 @@ from kazoo.retry import KazooRetry
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import Lab
-from tests import bystanders, forked, lab_proxy
 from tests.cluster.control_machines import with_mounts
 from tests.cluster.playbooks import NEWEST_ANSIBLE, play
 from tests.cluster.sites import Site, site_of
-from tests.site_table import GATE, Login
-from tests.waiting import eventually
+from tests.helpers import forked
+from tests.helpers.sites import bystanders, lab_proxy
+from tests.helpers.sites.site_table import GATE, Login
+from tests.helpers.waiting import eventually
 
 PASSWORD = "p@ss: /%&<'\"$ ü"
 """For the proxies of the inventory: everything that some file format gives a meaning to."""

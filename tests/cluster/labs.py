@@ -12,9 +12,9 @@ from pathlib import Path
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
-from tests import bystanders
 from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
+from tests.helpers.sites import bystanders
 
 # The commit from which the tests upgrade a cluster, and its version.
 LAST_RELEASE = "ae6eb365"

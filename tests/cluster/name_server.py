@@ -9,8 +9,8 @@ from pathlib import Path
 
 from mesosctl.lab import Lab
 from mesosctl.lab.machine import read_usable_resolv_conf
-from tests.lab_proxy import network_of
-from tests.waiting import wait_for_port
+from tests.helpers.sites.lab_proxy import network_of
+from tests.helpers.waiting import wait_for_port
 
 DOMAIN = "site.test"
 

@@ -10,7 +10,7 @@ import pytest
 from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.state import hold_machine_lock
 from tests.cluster.conftest import Cluster
-from tests.demo import APP
+from tests.helpers.tiers.demo import APP
 
 
 def app_file(cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:

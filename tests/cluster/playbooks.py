@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 ROLES = Path(__file__).parents[2] / "roles"
 BIN = Path(sys.executable).parent
 NEWEST_ANSIBLE = Path(os.environ.get("MESOSCTL_TESTS_ANSIBLE") or BIN).absolute()
-"""The programs of the environment in which CI has installed tests/newest-tools.txt, or else of this one."""
+"""The programs of the environment in which CI has installed newest-tools.txt, or else of this one."""
 PLAIN = {"ANSIBLE_NOCOLOR": "1", "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
 """No colours; Ansible refuses to work in a locale that is not UTF-8."""
 

@@ -23,8 +23,8 @@ from typing import TypeVar
 
 from mesosctl.inspection.proxy.proxy_answers import TEST_HOST_NAME
 from mesosctl.lab import Lab
-from tests.ports import free_port
-from tests.waiting import TIMEOUT, eventually
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import TIMEOUT, eventually
 
 AnyServer = TypeVar("AnyServer", bound=socketserver.ThreadingTCPServer)
 

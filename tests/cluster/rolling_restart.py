@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from tests.cluster.conftest import Cluster
-from tests.waiting import is_listening
+from tests.helpers.waiting import is_listening
 
 SERVERS = ("h1", "h2", "h3")
 

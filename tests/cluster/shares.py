@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 RESOURCES = {"cpus": 8, "mem": 768, "disk": 1024}
 WORK_DIR = "/var/lib/mesos/agent"

@@ -1,4 +1,4 @@
-"""Turns a lab into one of the sites of tests/site_table.py.
+"""Turns a lab into one of the sites of tests/helpers/sites/site_table.py.
 
 with sites.site_of("example", GATE["readme"], 2, folder) as site:
     site.write_inventory(masters=["h1"], zookeepers=["h1"], slaves=["h2"], proxy=proxy.url)
@@ -24,7 +24,7 @@ from tests.cluster.desk import Desk
 from tests.cluster.name_server import DOMAIN, NameServer, gateway
 from tests.cluster.second_factor import behind_second_factor
 from tests.conftest import temporary_lab
-from tests.site_table import GATE, Control, Downloads, Layout, Listing, Login
+from tests.helpers.sites.site_table import GATE, Control, Downloads, Layout, Listing, Login
 
 ACCOUNTS = {Login.ROOT: "root", Login.SUDO: "ops"}
 MIXED = (Listing.FULL_NAME, Listing.ADDRESS, Listing.ALIAS, Listing.SHORT_NAME)

@@ -20,7 +20,7 @@ from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
 from tests.cluster.shop import IMAGES, load_image
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

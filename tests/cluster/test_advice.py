@@ -18,11 +18,11 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.advice import commands_in
 from tests.cluster.labs import full, initialized
 from tests.cluster.snapshots import lab_with_snapshots
 from tests.cluster.workload import DATABASE, WEB, Workload
-from tests.waiting import eventually
+from tests.helpers.repository.advice import commands_in
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ from mesosctl.model.state import state_home
 from tests.cluster.conftest import PASSWORD, Cluster, srvr_mode, with_status
 from tests.cluster.playbooks import play
 from tests.cluster.rolling_restart import SERVERS, restarting_in_turn
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 
 def test_the_roles_leave_a_cluster_that_works(cluster: Cluster) -> None:

@@ -23,15 +23,15 @@ import yaml
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests import lab_proxy
 from tests.cluster import guide_commands, proxy_site, rhel
 from tests.cluster.desk import Desk
 from tests.cluster.proxy_site import PASSWORD, USER
 from tests.cluster.sites import Site, arranged, site_of
-from tests.demo import readme_inventory
-from tests.lab_proxy import LabProxy
-from tests.site_table import GATE, Control, Downloads, Layout, Listing, Login
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.sites.lab_proxy import LabProxy
+from tests.helpers.sites.site_table import GATE, Control, Downloads, Layout, Listing, Login
+from tests.helpers.tiers.demo import readme_inventory
+from tests.helpers.waiting import eventually
 
 ROOT = Path(__file__).parents[2]
 CLONE = ("README.md", "pyproject.toml", "mesosctl", "examples", "docs")

@@ -16,8 +16,8 @@ from tests.cluster.by_hand import ACCEPTED, HOST
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
 from tests.conftest import temporary_lab
-from tests.repositories import sign_debs
-from tests.waiting import eventually
+from tests.helpers.sites.repositories import sign_debs
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

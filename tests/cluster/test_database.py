@@ -19,7 +19,7 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize
 from tests.cluster.shop import EXAMPLE, IMAGES, Customers, load_image
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

@@ -10,7 +10,7 @@ import pytest
 from mesosctl.lab import ImageKind, Lab, Release, load
 from tests.cluster.labs import cluster_of
 from tests.conftest import temporary_lab
-from tests.demo import APP
+from tests.helpers.tiers.demo import APP
 
 pytestmark = pytest.mark.slow
 

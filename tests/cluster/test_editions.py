@@ -21,8 +21,8 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import released
 from tests.cluster.shop import load_image
 from tests.conftest import temporary_lab
+from tests.helpers.waiting import eventually
 from tests.machines.databases import Postgres, Redis
-from tests.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

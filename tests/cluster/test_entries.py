@@ -17,9 +17,9 @@ from tests.cluster.control_machines import sh
 from tests.cluster.labs import code_of
 from tests.cluster.name_server import gateway
 from tests.cluster.sites import Site, site_of
-from tests.ports import free_port
-from tests.site_table import Control, Downloads, Layout, Listing, Login
-from tests.waiting import eventually, wait_for_port
+from tests.helpers.ports import free_port
+from tests.helpers.sites.site_table import Control, Downloads, Layout, Listing, Login
+from tests.helpers.waiting import eventually, wait_for_port
 
 pytestmark = pytest.mark.slow
 

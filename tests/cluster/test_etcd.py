@@ -10,7 +10,7 @@ import pytest
 from mesosctl.lab import ImageKind
 from tests.cluster.labs import cluster_of, initialize
 from tests.cluster.shop import load_image
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

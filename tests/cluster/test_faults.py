@@ -16,7 +16,7 @@ from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, full, leftovers
 from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
-from tests.lab_proxy import MIRRORS
+from tests.helpers.sites.lab_proxy import MIRRORS
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ from mesosctl.lab.load import NGINX, load
 from mesosctl.model.shared_files import DAEMON_JSON
 from tests.cluster.conftest import Cluster
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

@@ -20,8 +20,8 @@ from mesosctl.lab import ImageKind
 from mesosctl.security import certificates
 from tests.cluster.labs import initialized
 from tests.cluster.workload import Workload
-from tests.ports import free_port
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -20,12 +20,12 @@ from mesosctl import lab
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.lab import ImageKind, Lab, UserImage
 from mesosctl.lab.builds import BuildError
-from tests import lab_proxy
 from tests.cluster import base_images, proxy_site, rhel
 from tests.cluster.conftest import page
 from tests.cluster.desk import Desk
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -16,7 +16,7 @@ from tests.cluster.conftest import page
 from tests.cluster.ingress_app import APP, https
 from tests.cluster.labs import cluster_of, initialize
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

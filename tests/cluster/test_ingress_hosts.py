@@ -22,7 +22,7 @@ from tests.cluster.conftest import Cluster, page
 from tests.cluster.ingress_app import APP, https
 from tests.cluster.playbooks import play
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

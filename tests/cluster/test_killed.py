@@ -19,8 +19,8 @@ from tests.cluster.background import holder, start
 from tests.cluster.conftest import Cluster, with_status
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
-from tests.lab_proxy import MIRRORS
-from tests.waiting import eventually
+from tests.helpers.sites.lab_proxy import MIRRORS
+from tests.helpers.waiting import eventually
 
 SERVERS = ("h1", "h2", "h3")
 DAEMON = "/etc/docker/daemon.json"

@@ -14,7 +14,7 @@ import pytest
 from tests.cluster.background import LOCK, holder, start, wait_for_line
 from tests.cluster.conftest import Cluster
 from tests.cluster.control_machines import with_mounts
-from tests.waiting import TIMEOUT, eventually
+from tests.helpers.waiting import TIMEOUT, eventually
 
 HOSTS = ("h1", "h2", "h3", "h4", "h5")
 RUN_ID = r"\d{8}T\d{6}-[0-9a-f]{6}"

@@ -15,7 +15,7 @@ import pytest
 from mesosctl import lab
 from mesosctl.distribution.debian import find_package_source
 from tests.cluster.conftest import Cluster, page
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "nginx.json"
 MARATHONS = ("h1", "h2", "h3")

@@ -21,8 +21,8 @@ from tests.cluster.labs import initialize
 from tests.cluster.sites import site_of
 from tests.cluster.updates import started, update_on, version
 from tests.cluster.workload import DATABASE, Workload
-from tests.site_table import GATE
-from tests.waiting import eventually
+from tests.helpers.sites.site_table import GATE
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from tests.cluster.conftest import Cluster, with_status
-from tests.waiting import TIMEOUT, eventually
+from tests.helpers.waiting import TIMEOUT, eventually
 
 MASTERS = ("h1", "h2", "h3")
 AGENTS = ("h4", "h5")

@@ -13,11 +13,11 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.transport.http.client import Login
-from tests.alert_receivers import TOKEN, MailServer, Webhook, serving
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, initialize
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.sites.alert_receivers import TOKEN, MailServer, Webhook, serving
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

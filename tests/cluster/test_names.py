@@ -15,7 +15,7 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, initialize
 from tests.cluster.named_apps import CLIENTS, UPSTREAM, VIP, WEB, apply
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

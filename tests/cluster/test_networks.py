@@ -11,10 +11,10 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests import lab_proxy
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
+from tests.helpers.sites import lab_proxy
 
 pytestmark = pytest.mark.slow
 

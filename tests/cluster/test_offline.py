@@ -16,8 +16,8 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, cluster_on
 from tests.cluster.offline_app import app_file
 from tests.conftest import temporary_lab
-from tests.demo import get
-from tests.repositories import deb, run, served, sign_debs
+from tests.helpers.sites.repositories import deb, run, served, sign_debs
+from tests.helpers.tiers.demo import get
 
 ROLES = {"h1": "zookeeper master marathon", "h2": "agent"}
 UPDATE = ["timeout", "5", "apt-get", "-o", "APT::Update::Error-Mode=any", "update"]

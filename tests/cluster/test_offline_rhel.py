@@ -17,9 +17,9 @@ from tests.cluster.labs import cluster_on
 from tests.cluster.offline_app import app_file
 from tests.cluster.rhel import REPOSITORY, RPMS, mirror_zookeeper, rhel_lab
 from tests.cluster.rhel_packages import ENGINE, SSH_VERSIONS, TOOLS, packages, write
-from tests.demo import get
-from tests.repositories import needs_dnf, rpm_repository, served
-from tests.waiting import eventually
+from tests.helpers.sites.repositories import needs_dnf, rpm_repository, served
+from tests.helpers.tiers.demo import get
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.slow, needs_dnf]
 

@@ -20,7 +20,7 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.cluster.shop import EXAMPLE, IMAGES, load_image
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

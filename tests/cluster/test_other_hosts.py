@@ -19,7 +19,7 @@ from tests.cluster import zookeeper_release
 from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

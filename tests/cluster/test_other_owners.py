@@ -13,12 +13,12 @@ from mesosctl.lab import ImageKind
 from mesosctl.lab.load import NGINX, load
 from mesosctl.model.shared_files import DAEMON_JSON, KNOWN_HOSTS, LIMITS
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
-from tests import lab_proxy
 from tests.cluster.apt import INSTALL
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import released
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

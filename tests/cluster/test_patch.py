@@ -14,8 +14,8 @@ from tests.cluster.labs import initialized
 from tests.cluster.rhel import rhel_lab
 from tests.cluster.updates import PACKAGE, started, update_on, version
 from tests.cluster.workload import Workload
-from tests.repositories import rpm_repository
-from tests.waiting import eventually
+from tests.helpers.sites.repositories import rpm_repository
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 HOSTS = ("h1", "h2", "h3")

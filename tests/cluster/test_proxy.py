@@ -16,7 +16,7 @@ from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
 from tests.cluster.proxy_site import Site
-from tests.lab_proxy import MIRRORS
+from tests.helpers.sites.lab_proxy import MIRRORS
 
 NAME = "inside.corp.example"
 """A name below a domain of no_proxy; it stands for the address that is reached through the proxy otherwise."""

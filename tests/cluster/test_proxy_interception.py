@@ -12,10 +12,10 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests import proxies
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
+from tests.helpers.sites import proxies
 
 pytestmark = pytest.mark.slow
 

@@ -20,12 +20,12 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.model import ProxyUrl
 from mesosctl.security import certificates
-from tests import company_proxy, lab_proxy, proxies
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
 from tests.conftest import temporary_lab
-from tests.ports import free_port
-from tests.proxies import OUTSIDE
+from tests.helpers.ports import free_port
+from tests.helpers.sites import company_proxy, lab_proxy, proxies
+from tests.helpers.sites.proxies import OUTSIDE
 
 pytestmark = pytest.mark.slow
 

@@ -17,13 +17,13 @@ from mesosctl.lab import ImageKind
 from mesosctl.resources.types import ANY_SERVICE, Command, Resource, Service
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.pool import open_transport
-from tests import lab_proxy
 from tests.cluster import traced
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
-from tests.lab_proxy import LabProxy
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.sites.lab_proxy import LabProxy
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -22,9 +22,9 @@ from tests.cluster.labs import initialize
 from tests.cluster.proxy_site import Site
 from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve, use_repository
 from tests.cluster.rhel_packages import ENGINE, SSH_VERSIONS, TOOLS, packages, write
-from tests.demo import APP, get
-from tests.site_table import GATE
-from tests.waiting import eventually
+from tests.helpers.sites.site_table import GATE
+from tests.helpers.tiers.demo import APP, get
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 

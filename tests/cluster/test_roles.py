@@ -9,13 +9,13 @@ import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests import proxies
 from tests.cluster.conftest import PROXY
 from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, play, run
 from tests.cluster.rolling_restart import restarting_in_turn
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.sites import proxies
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,7 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
-from tests.leaks import assert_no_secret
+from tests.helpers.leaks import assert_no_secret
 
 pytestmark = pytest.mark.slow
 

@@ -13,9 +13,9 @@ import pytest
 import yaml
 
 from mesosctl.lab import ImageKind
-from tests import leaks
 from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import BIN, ROLES, count_changes, run
+from tests.helpers import leaks
 
 pytestmark = pytest.mark.slow
 

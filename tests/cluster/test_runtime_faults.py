@@ -17,7 +17,7 @@ from tests.cluster.campaign import AGENTS, MASTERS, Campaign, ask, leaders
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 PINGS = {"agent_ping_timeout": "2secs", "max_agent_ping_timeouts": "3"}

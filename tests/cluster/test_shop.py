@@ -16,8 +16,8 @@ from tests.cluster.desk import blocks
 from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
 from tests.cluster.sites import site_of
 from tests.cluster.updates import update_on, version
-from tests.site_table import GATE
-from tests.waiting import eventually
+from tests.helpers.sites.site_table import GATE
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 

@@ -21,7 +21,7 @@ from tests.cluster.accounts import Account, new_account
 from tests.cluster.apt import INSTALL
 from tests.cluster.labs import initialize, released
 from tests.cluster.playbooks import play
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 HOSTS = ("h1", "h2")

@@ -1,4 +1,4 @@
-"""The README's inventory and commands on small labs, with every pair of the values in tests/site_table.py."""
+"""The README's inventory and commands on small labs, with every pair of the values in `site_table`."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ import pytest
 from playwright.sync_api import HttpCredentials, expect
 
 from mesosctl import lab
-from tests import lab_proxy
 from tests.cluster.control_machines import ROOT, sh
 from tests.cluster.sites import Site, site_of
+from tests.helpers.sites import lab_proxy
+from tests.helpers.sites.lab_proxy import LabProxy
+from tests.helpers.sites.site_table import PAIRS, Control, Downloads, Layout, Listing, Login
+from tests.helpers.waiting import eventually, wait_for_port
 from tests.integration.browser import chromium, watched
-from tests.lab_proxy import LabProxy
-from tests.site_table import PAIRS, Control, Downloads, Layout, Listing, Login
-from tests.waiting import eventually, wait_for_port
 
 pytestmark = pytest.mark.slow
 

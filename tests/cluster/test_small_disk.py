@@ -16,8 +16,8 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize
 from tests.cluster.shop import IMAGES, load_image
 from tests.conftest import temporary_lab
+from tests.helpers.waiting import eventually
 from tests.integration.image_registry import MANIFEST, Registry
-from tests.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

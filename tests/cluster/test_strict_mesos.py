@@ -11,9 +11,11 @@ import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import Lab
-from tests import forked, recorded, strict_mesos
+from tests import strict_mesos
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on, further_addresses
+from tests.helpers import forked
+from tests.helpers.recordings import recorded
 from tests.strict_mesos.tour import STEPS, Step
 
 SMALL = {"cpus": 0.1, "mem": 32}

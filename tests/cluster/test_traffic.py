@@ -13,7 +13,6 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests import lab_proxy
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import LAST_VERSION
 from tests.cluster.name_server import NameServer, gateway
@@ -28,7 +27,8 @@ from tests.cluster.traffic import (
     format_table,
 )
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(1800)]
 

@@ -8,11 +8,11 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests import lab_proxy
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.traffic import copy_with_higher_version
 from tests.conftest import temporary_lab
+from tests.helpers.sites import lab_proxy
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(1800)]
 

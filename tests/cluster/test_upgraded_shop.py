@@ -22,7 +22,7 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
 from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
 from tests.conftest import temporary_lab
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

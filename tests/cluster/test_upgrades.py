@@ -20,8 +20,8 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
 from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
-from tests.site_table import GATE
-from tests.waiting import eventually
+from tests.helpers.sites.site_table import GATE
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 

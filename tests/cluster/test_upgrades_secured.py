@@ -18,7 +18,7 @@ from tests.cluster import intruder
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import assert_finds_its_own_state, initialize, released
 from tests.cluster.workload import VOLUMES, Workload
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -23,9 +23,9 @@ import yaml
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
 from mesosctl.lab.state import hold_machine_lock
-from tests import lab_proxy
 from tests.conftest import LabFactory
-from tests.demo import get, readme_inventory
+from tests.helpers.sites import lab_proxy
+from tests.helpers.tiers.demo import get, readme_inventory
 
 ROOT = Path(__file__).parents[2]
 CLONE = (".gitignore", "Vagrantfile", "examples", "vagrant", "inventory.vagrant.yaml")

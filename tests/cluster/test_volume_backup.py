@@ -12,7 +12,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.labs import initialized
 from tests.cluster.workload import DATABASE
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 APP = {"id": "/keep", "cmd": "sleep 100000", "cpus": 0.1, "mem": 32}

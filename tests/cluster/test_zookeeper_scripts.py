@@ -32,9 +32,9 @@ from tests.cluster.guide_commands import (
 )
 from tests.cluster.labs import released
 from tests.cluster.sites import site_of
+from tests.helpers.sites.site_table import Control, Downloads, Layout, Listing, Login
+from tests.helpers.waiting import eventually
 from tests.integration.browser import chromium
-from tests.site_table import Control, Downloads, Layout, Listing, Login
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

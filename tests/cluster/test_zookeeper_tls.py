@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.lab import ImageKind
 from tests.cluster.labs import cluster_of
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

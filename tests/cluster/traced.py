@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 _FOLDER = "/var/tmp/traced"
 _CALL = re.compile(r'(?P<pid>\d+) +\w+\([^"]*"(?P<path>[^"]*)".*?(?:= \d+<(?P<resolved>[^>]*)>)?$')

@@ -21,8 +21,8 @@ from tests.cluster.labs import LAST_RELEASE, initialize, released
 from tests.cluster.named_apps import apply
 from tests.cluster.traffic_programs import SITES, Attempt, Traffic, list_visitors
 from tests.cluster.workload import VOLUMES
-from tests.lab_proxy import network_of
-from tests.waiting import eventually
+from tests.helpers.sites.lab_proxy import network_of
+from tests.helpers.waiting import eventually
 
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "agent ingress", "h3": "agent ingress"}
 INGRESS_HOSTS = ("h2", "h3")

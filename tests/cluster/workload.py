@@ -14,7 +14,7 @@ from kazoo.security import OPEN_ACL_UNSAFE
 from mesosctl.clients.zookeeper import open_session
 from mesosctl.inventory.load import load_inventory
 from tests.cluster.conftest import Cluster
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 VOLUMES = {"flags": {"mesos_role": "marathon", "mesos_authentication_principal": "marathon"}}
 """What the inventory's `marathon` needs for persistent volumes."""

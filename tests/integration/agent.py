@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.runtime import agent_protocol
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.ports import free_port
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK_ID, FakeMaster
-from tests.logs import assert_no_traceback
-from tests.ports import free_port
 
 TERMINAL = {"TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_LOST", "TASK_DROPPED", "TASK_ERROR"}
 

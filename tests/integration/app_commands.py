@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import ExitCode
-from tests import forked
+from tests.helpers import forked
 from tests.integration.marathon import WAIT_SECONDS, Marathon
 
 PASSWORD = "p:ss wörd"

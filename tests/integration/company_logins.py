@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import wait_for_port
 from tests.integration.sshd import Sshd
-from tests.ports import free_port
-from tests.waiting import wait_for_port
 
 CODES = ("755224", "287082", "359152", "969429", "338314", "254676", "287922", "162583")
 """The codes that `SECRET` yields in turn (RFC 4226, appendix D). The server accepts each of them once."""

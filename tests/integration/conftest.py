@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from mesosctl import dev
-from tests import needs
+from tests.helpers.ports import free_port
+from tests.helpers.tiers import needs
 from tests.integration.docker_engine import engine
 from tests.integration.fake_master import FakeMaster
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
-from tests.ports import free_port
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.lab.image import remove_build_folder
-from tests.waiting import wait_until_started
+from tests.helpers.waiting import wait_until_started
 
 IMAGE = f"mesosctl-test-tiny-{os.getpid()}:latest"
 PROGRAMS = ("sh", "cat", "sleep", "env", "head", "tail", "ls", "id", "touch")

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests.ports import TASK_PORTS_FLAG, free_port
-from tests.waiting import ends_of_logs, eventually
+from tests.helpers.ports import TASK_PORTS_FLAG, free_port
+from tests.helpers.waiting import ends_of_logs, eventually
 
 WAIT_SECONDS = 60.0
 SESSION_SECONDS = 4.0

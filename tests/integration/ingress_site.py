@@ -16,8 +16,8 @@ from contextlib import closing
 import pytest
 
 from mesosctl import dev
-from tests.ports import free_port
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 
 SERVER = """
 import http.server, os, time

@@ -21,11 +21,11 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-from tests.authority import Authority
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.sites.authority import Authority
 from tests.integration.docker_engine import IMAGE, PROGRAMS, make_image
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.site_with_logins import Site, password
-from tests.logs import assert_no_traceback
 
 MESOSCTL = (sys.executable, "-m", "mesosctl")
 SLEEP = "exec sleep 1000"

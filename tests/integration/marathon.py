@@ -13,10 +13,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.programs import Programs
-from tests.logs import assert_no_traceback
-from tests.ports import free_port
-from tests.waiting import eventually
 
 WAIT_SECONDS = 60.0
 SESSION_SECONDS = 6.0

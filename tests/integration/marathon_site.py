@@ -19,9 +19,9 @@ from itertools import islice, takewhile
 from pathlib import Path
 from typing import Any
 
-from tests import processes
-from tests.ports import SITE_PORTS, free_port
-from tests.waiting import ends_of_logs, eventually
+from tests.helpers import processes
+from tests.helpers.ports import SITE_PORTS, free_port
+from tests.helpers.waiting import ends_of_logs, eventually
 
 WAIT_SECONDS = 180.0
 FIRST_PORT, PORTS_OF_AN_AGENT = SITE_PORTS[0], 200

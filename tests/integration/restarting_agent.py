@@ -15,9 +15,9 @@ from mesosctl.runtime.agent.recovery import kill_orphans
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
+from tests.helpers.waiting import eventually
 from tests.integration.agent import AgentProcess
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
-from tests.waiting import eventually
 
 CHECKPOINTED = msgspec.structs.replace(FRAMEWORK, checkpoint=True)
 SLEEP = f"sleep 1{os.getpid()}"

@@ -21,13 +21,15 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.parts import secret_key_file
-from tests import forked, recorded, strict_mesos
+from tests import strict_mesos
+from tests.helpers import forked
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.recordings import recorded
 from tests.integration.marathon import Marathon
 from tests.integration.programs import Programs
 from tests.integration.resident_app import DATABASE, ROLE
 from tests.integration.sshd import Sshd, make_key
 from tests.integration.zookeeper import ZooKeeper
-from tests.logs import assert_no_traceback
 
 RESERVING = {"mesos_role": ROLE, "mesos_authentication_principal": "marathon"}
 SMALL = {"cpus": 0.01, "mem": 16}

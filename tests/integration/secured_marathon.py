@@ -14,9 +14,9 @@ from unittest.mock import patch
 from msgspec.structs import replace
 
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.marathon import Answer, Marathon
 from tests.integration.secured_site import ACLS, SECRET, Secure, headers
-from tests.logs import assert_no_traceback
 
 _PEOPLE = (LoginEntry("guest", "read"), LoginEntry("ci", "deploy", ("/store",)))
 

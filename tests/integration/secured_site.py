@@ -10,7 +10,7 @@ from typing import Any
 from mesosctl.runtime.http.authentication import basic_header
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.tls import load_client_tls
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 from tests.integration.programs import Programs
 
 SECRET = "s3cr3t-of-"

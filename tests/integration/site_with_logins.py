@@ -12,8 +12,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
+from tests.helpers.ports import free_port
 from tests.integration.programs import WAIT_SECONDS, Programs
-from tests.ports import free_port
 
 SECRET = "hushhush"
 LOGINS = (

@@ -13,9 +13,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from mesosctl.model import Cluster, Host, Secret, Ssh
-from tests import processes
-from tests.ports import free_port
-from tests.waiting import wait_for_port
+from tests.helpers import processes
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import wait_for_port
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("PATH", ""))
 

@@ -19,9 +19,9 @@ from datetime import UTC, datetime
 import pytest
 
 from mesosctl.security import certificates
-from tests import pebble as pebbles
-from tests.ports import free_port
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.sites import pebble as pebbles
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -18,12 +18,12 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, Environment, KillPolicy
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.ports import free_port
+from tests.helpers.processes import processes_of, wait_for_processes
+from tests.helpers.waiting import eventually
 from tests.integration.agent import TERMINAL, AgentProcess, running_agent
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
-from tests.ports import free_port
-from tests.processes import processes_of, wait_for_processes
-from tests.waiting import eventually
 
 
 @pytest.fixture

@@ -32,14 +32,14 @@ from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.tasks.mesos.service import build_task_functions
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.processes import processes_of, wait_for_processes
+from tests.helpers.waiting import eventually
 from tests.integration.agent import TERMINAL
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
 from tests.integration.isolation import ROOT, SLICE, groups, needs_cgroups, remove_groups
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site, site
-from tests.logs import assert_no_traceback
-from tests.processes import processes_of, wait_for_processes
-from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

@@ -15,12 +15,12 @@ from mesosctl.model import Cluster, Role
 from mesosctl.operations.backup import contents, sealed, server_files, trees, znodes
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from tests.cluster.labs import code_of
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.marathon import Marathon
 from tests.integration.programs import Programs
 from tests.integration.sshd import make_cluster, secret
 from tests.integration.transports import key, make_sshd
 from tests.integration.zookeeper import ZooKeeper
-from tests.logs import assert_no_traceback
 
 __all__ = ["key", "make_sshd"]
 

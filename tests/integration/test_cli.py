@@ -18,7 +18,7 @@ import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import Lab
-from tests import bystanders
+from tests.helpers.sites import bystanders
 
 DIGESTS = (
     "cd / && find etc root home usr/local var/lib/mesos var/lib/zookeeper var/lib/mesosctl -xdev"

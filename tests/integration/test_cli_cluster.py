@@ -19,9 +19,9 @@ from typing import Any
 import pytest
 
 from mesosctl.lab import ImageKind, Lab
-from tests import lab_proxy
 from tests.conftest import LabFactory
-from tests.waiting import eventually
+from tests.helpers.sites import lab_proxy
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

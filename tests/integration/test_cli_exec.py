@@ -13,12 +13,12 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.processes import wait_for_processes
 from tests.integration.laptop import Laptop, laptop
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.secured_marathon import secured_marathon
 from tests.integration.secured_site import SECRET
-from tests.processes import wait_for_processes
 from tests.unit.cli.command_line import run
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="switching users and Docker need root")

@@ -10,9 +10,9 @@ import sys
 import pytest
 
 from mesosctl.errors import ExitCode
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.ingress_site import SERVER, site
-from tests.ports import free_port
-from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

@@ -25,11 +25,11 @@ from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.protocol.basics import Address, AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.codec import encode
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.waiting import eventually, eventually_async
 from tests.integration.candidate import candidate_process
 from tests.integration.fake_master import AGENT_ID, FakeMaster
 from tests.integration.zookeeper import ZooKeeper
-from tests.waiting import eventually, eventually_async
 
 WAIT_SECONDS = 60.0
 TIMEOUT, SHORT_TIMEOUT = 30.0, 3.0

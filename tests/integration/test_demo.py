@@ -10,7 +10,9 @@ import pytest
 
 
 def demo(action: str, folder: Path) -> str:
-    return subprocess.check_output([sys.executable, "-m", "tests.demo_without_hosts", action, folder], text=True)
+    return subprocess.check_output(
+        [sys.executable, "-m", "tests.helpers.tiers.demo_without_hosts", action, folder], text=True
+    )
 
 
 def test_an_app_answers_until_the_demo_is_removed(tmp_path: Path) -> None:

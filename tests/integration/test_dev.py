@@ -12,10 +12,10 @@ import pytest
 
 from mesosctl import dev
 from mesosctl.errors import RefusedError
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.dev_state import own_state
-from tests.ports import free_port
-from tests.waiting import eventually
 
 __all__ = ["own_state"]  # fixtures
 

@@ -17,13 +17,14 @@ from mesosctl.runtime import agent_protocol, docker_down
 from mesosctl.runtime.protocol.basics import DurationInfo, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, KillPolicy
 from mesosctl.runtime.protocol.tasks import HealthCheck, TaskStatus
-from tests import needs, processes
+from tests.helpers import processes
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.tiers import needs
+from tests.helpers.waiting import eventually
 from tests.integration.agent import TERMINAL, AgentProcess
 from tests.integration.containers import Docker, container, containers_of, ended, remove_containers_of
 from tests.integration.docker_engine import IMAGE, OwnEngine, make_image, own_engine
 from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
-from tests.logs import assert_no_traceback
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ from mesosctl.clients.docker_session import DockerSession
 from mesosctl.clients.task_session import CannotRunError, SessionError
 from mesosctl.model import Cluster
 from mesosctl.transport.ssh import SshTransport
+from tests.helpers.waiting import eventually
 from tests.integration.docker_engine import make_image
 from tests.integration.sshd import SSHD, Sshd, make_key
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or SSHD is None, reason="needs root and openssh-server")
 NAME = "mesosctl-test-session"

@@ -22,7 +22,10 @@ from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, KillPolicy, NetworkInfo
 from mesosctl.runtime.protocol.resources import Image, Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, HealthCheck, TaskInfo, TaskStatus
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.ports import TASK_PORTS
+from tests.helpers.waiting import eventually
 from tests.integration.agent import AgentProcess
 from tests.integration.containers import Docker, container, containers_of, ended, remove_containers_of
 from tests.integration.docker_engine import IMAGE, make_image
@@ -30,9 +33,6 @@ from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, Fak
 from tests.integration.image_registry import registry
 from tests.integration.restarting_agent import CHECKPOINTED, Site, site
 from tests.integration.task_secrets import KEY, PASSWORD, SECRET_VARIABLE, SECRET_VOLUME, assert_hides_secrets, shown_by
-from tests.logs import assert_no_traceback
-from tests.ports import TASK_PORTS
-from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

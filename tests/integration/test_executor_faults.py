@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl import dev
 from mesosctl.runtime.process.processes import is_alive
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 # Every Python of the cluster runs this first. A task whose id contains "defect" makes its executor raise.
 SITECUSTOMIZE = """

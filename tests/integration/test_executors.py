@@ -20,14 +20,14 @@ from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Env
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.protocol.tasks import CheckInfo, HealthCheck, TaskStatus
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.processes import processes_of, wait_for_processes
+from tests.helpers.waiting import eventually
 from tests.integration.agent import AgentProcess
 from tests.integration.fake_master import FRAMEWORK, FRAMEWORK_ID, FakeMaster
 from tests.integration.programs import Programs, Scheduler
 from tests.integration.restarting_agent import CHECKPOINTED, Site
 from tests.integration.task_groups import ends, group, member
-from tests.processes import processes_of, wait_for_processes
-from tests.waiting import eventually
 
 Reason = TaskStatus.Reason
 SOON = {"delay_seconds": 0.0, "interval_seconds": 0.1}

@@ -17,10 +17,10 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from tests.helpers.waiting import eventually
 from tests.integration.agent import TERMINAL, AgentProcess, running_agent
 from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
 from tests.unit.executors.archives import tar
-from tests.waiting import eventually
 
 URI = CommandInfo.URI
 Reason = TaskStatus.Reason

@@ -14,10 +14,10 @@ import yaml
 from mesosctl import dev
 from mesosctl.errors import ExitCode
 from mesosctl.support.snippets import is_snippet_line
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.dev_state import own_state
 from tests.integration.docker_engine import IMAGE, make_image
-from tests.ports import free_port
-from tests.waiting import eventually
 
 __all__ = ["own_state"]  # fixtures
 

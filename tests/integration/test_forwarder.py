@@ -12,9 +12,9 @@ from mesosctl.runtime.names import forwarder, messages, name_servers
 from mesosctl.runtime.names.forwarder import DnsForwarder, ForwardingRules
 from mesosctl.runtime.names.messages import ResponseCode
 from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, resolve
+from tests.helpers.waiting import eventually_async
 from tests.lookups.network import private_network
 from tests.lookups.servers import NXDOMAIN, REFUSED, SERVFAIL, A, Behaviour, serving
-from tests.waiting import eventually_async
 
 ADDRESSES = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
 QUERY = messages.make_address_query("db.corp.example")

@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from mesosctl.shared.disk_space import DiskSpace
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.waiting import eventually
 from tests.integration.docker_engine import own_engine
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
-from tests.logs import assert_no_traceback
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.home_files import HomeBlock, HomeFile
 from mesosctl.resources.program import APPLY, PLAN, STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
-from tests.needs import ROOT
+from tests.helpers.tiers.needs import ROOT
 
 pytestmark = pytest.mark.needs(ROOT, "setpriv")
 

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from mesosctl.operations.bundles.offline import _protect_from_pruning
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.waiting import eventually
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
-from tests.logs import assert_no_traceback
-from tests.waiting import eventually
 
 FLAGS = ("--containerizers=docker,mesos", "--docker_remove_delay=0secs", "--task_log_size=1MB", "--task_log_files=3")
 PRUNING = (*FLAGS, "--image_retention=1secs")

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.docker_engine import make_image
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.resident_app import FLAGS
-from tests.logs import assert_no_traceback
 
 pytestmark = pytest.mark.slow
 

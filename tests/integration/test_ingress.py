@@ -18,9 +18,9 @@ import pytest
 
 from mesosctl.runtime.ingress.health import HEALTH_PATH
 from mesosctl.security import certificates
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.ingress_site import site
-from tests.ports import free_port
-from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

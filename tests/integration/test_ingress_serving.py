@@ -26,10 +26,10 @@ from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.ingress.listeners import list_ports_of
 from mesosctl.shared.marathon_model import App
 from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
-from tests.ports import free_port
-from tests.server_certificates import chain_for, chain_signed_with_sha1
-from tests.stand_in_marathon import StandInMarathon
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.runtime.stand_in_marathon import StandInMarathon
+from tests.helpers.sites.server_certificates import chain_for, chain_signed_with_sha1
+from tests.helpers.waiting import eventually
 
 HAPROXY = "/usr/sbin/haproxy"
 INTERNAL, OUTSIDE, BALANCER, CDN = "127.0.0.1", "127.0.0.2", "127.0.0.3", "198.51.100.1"

@@ -15,11 +15,11 @@ from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, RLimitInfo
 from mesosctl.runtime.protocol.resources import Value, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.agent import running_agent
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
 from tests.integration.isolation import ROOT, ended, groups, mesos, needs_cgroups, remove_groups, resources
-from tests.ports import free_port
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="isolation needs root")
 RLimit = RLimitInfo.RLimit

@@ -21,7 +21,7 @@ from mesosctl.lab.docker import DockerEngine
 from mesosctl.lab.image import ensure_nginx, remove_build_folder
 from mesosctl.lab.lifecycle import LABEL
 from mesosctl.lab.state import hold_machine_lock
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -24,11 +24,11 @@ from mesosctl.operations.storage.volume_data import read_volume
 from mesosctl.operations.storage.volume_reading import VolumeReader
 from mesosctl.shared.disk_space import COPY_PREFIX, DiskSpace
 from mesosctl.shared.marathon_model.answers.residents import Resident
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.waiting import eventually
 from tests.integration.resident_app import DATABASE
 from tests.integration.small_disks import FORMATS, MB, mounted
 from tests.integration.volume_store import Store, described, plant, store_in
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -15,9 +15,9 @@ import pytest
 
 from mesosctl.resources.program import APPLY, STATE_DIR, Lock, compile_program
 from mesosctl.resources.types import Command
-from tests import processes
 from tests.bench.targets import ROOT, Target, Targets, inventory, is_possible
-from tests.waiting import eventually
+from tests.helpers import processes
+from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not is_possible(), reason="needs root and mount namespaces")
 

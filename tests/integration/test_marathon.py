@@ -17,11 +17,11 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE
 
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.docker_engine import IMAGE, make_image
 from tests.integration.marathon import Marathon, site
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
-from tests.logs import assert_no_traceback
 
 WEB_IMAGE = f"{IMAGE.partition(':')[0]}:web"
 SERVER = r"""

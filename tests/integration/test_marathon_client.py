@@ -9,8 +9,8 @@ import pytest
 
 from tests.clients.driver import CLIENTS
 from tests.clients.environment import marathon_interpreter
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.marathon import Marathon, site
-from tests.logs import assert_no_traceback
 
 
 @pytest.mark.timeout(600)

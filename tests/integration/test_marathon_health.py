@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.marathon import Marathon
 from tests.integration.marathon_site import FIRST_PORT, PORTS_OF_AN_AGENT, Site
-from tests.logs import assert_no_traceback
 
 ANSWER = r"""read -r method path version
 while read -r line && [ "$line" != "$(printf '\r')" ]; do :; done

@@ -17,9 +17,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.marathon import Answer, Marathon
 from tests.integration.zookeeper import ZooKeeper
-from tests.logs import assert_no_traceback
 
 PASSWORD = "correct horse"
 CREDENTIALS = "Basic bWU6c2VjcmV0"

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.ports import TASK_PORTS
+from tests.helpers.processes import processes_of, wait_for_processes
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.programs import Programs
 from tests.integration.resident_app import DATABASE, FLAGS, ROLE, another, reserved, seen
-from tests.ports import TASK_PORTS
-from tests.processes import processes_of, wait_for_processes
 
 
 @pytest.fixture(scope="module")

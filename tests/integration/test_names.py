@@ -22,8 +22,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl import dev
-from tests.ports import free_port
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 
 RESOLVER, UPSTREAM = "127.0.53.1", "127.0.53.2"
 A, SRV = 1, 33

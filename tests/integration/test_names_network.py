@@ -20,8 +20,8 @@ from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import VipBalancer
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.tasks.names import service
+from tests.helpers.waiting import eventually
 from tests.lookups.network import private_network
-from tests.waiting import eventually
 
 INVENTORY = b"{name: c, hosts: {h: {roles: [zookeeper, master, marathon, agent]}}, names: {enabled: true}}"
 CLUSTER = read_bytes(INVENTORY, Path("inventory.yaml")).cluster

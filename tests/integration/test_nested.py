@@ -33,7 +33,7 @@ from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
-from tests.waiting import eventually_async
+from tests.helpers.waiting import eventually_async
 
 Json = dict[str, Any]
 JSON = "application/json"

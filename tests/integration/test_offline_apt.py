@@ -14,7 +14,7 @@ from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.apt import AptRoot
 from mesosctl.engine.scripts import render_script
 from mesosctl.errors import MesosctlError
-from tests.repositories import deb, served, sign_debs
+from tests.helpers.sites.repositories import deb, served, sign_debs
 
 DIRECT = 'Acquire::http::Proxy "DIRECT";\n'
 SYSTEM = requirements.parse_system("debian:12", "x86_64")

@@ -11,7 +11,7 @@ import pytest
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.dnf import DnfRoot
 from mesosctl.errors import MesosctlError
-from tests.repositories import needs_dnf, rpm_repository, served
+from tests.helpers.sites.repositories import needs_dnf, rpm_repository, served
 
 pytestmark = [pytest.mark.slow, needs_dnf]
 

@@ -15,8 +15,8 @@ import pytest
 from mesosctl.runtime.balancing.haproxy import Haproxy
 from mesosctl.runtime.balancing.open_requests import LINGER_SECONDS, RequestWatch, update_watches
 from mesosctl.shared.marathon_model.answers.balancers import LeavingTask
-from tests.ports import free_port
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 
 GET = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"

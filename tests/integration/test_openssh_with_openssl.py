@@ -14,7 +14,7 @@ from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.operations.parts import package_removals
 from mesosctl.resources.program import assemble_program
-from tests.repositories import needs_dnf, rpm_repository
+from tests.helpers.sites.repositories import needs_dnf, rpm_repository
 
 pytestmark = [pytest.mark.slow, needs_dnf]
 

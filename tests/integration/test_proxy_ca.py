@@ -17,7 +17,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Proxy
 from mesosctl.model.distribution import Tarball
-from tests import proxies
+from tests.helpers.sites import proxies
 
 
 def with_ca(folder: Path, content: str) -> Cluster:

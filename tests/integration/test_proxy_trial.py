@@ -20,11 +20,11 @@ from mesosctl.facts.proxy import ProxyFacts, ProxyTrial, TrialResult
 from mesosctl.inspection.proxy import proxy_answers, proxy_causes, proxy_losses, proxy_trial
 from mesosctl.inspection.proxy.proxy_trial import Destinations
 from mesosctl.model import Proxy, ProxyUrl, Secret
-from tests import company_proxy, proxies
-from tests.company_proxy import CompanySquid
-from tests.ports import free_port
-from tests.proxies import OUTSIDE, PASSWORD, USER, Squid
-from tests.waiting import eventually
+from tests.helpers.ports import free_port
+from tests.helpers.sites import company_proxy, proxies
+from tests.helpers.sites.company_proxy import CompanySquid
+from tests.helpers.sites.proxies import OUTSIDE, PASSWORD, USER, Squid
+from tests.helpers.waiting import eventually
 
 
 @pytest.fixture(scope="module")

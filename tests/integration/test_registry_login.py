@@ -14,12 +14,12 @@ import pytest
 
 from mesosctl.inventory.load import load_inventory
 from mesosctl.tasks.mesos import registry_logins
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.agent import running_agent
 from tests.integration.containers import Docker, container, ended, remove_containers_of
 from tests.integration.docker_engine import make_image
 from tests.integration.fake_master import FakeMaster
-from tests.ports import free_port
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 USER, PASSWORD = "deploy", 'a "token": 4711'

@@ -14,7 +14,7 @@ from mesosctl.runtime.coordination.registry_zookeeper import SHARDS, ZooKeeperSt
 from mesosctl.runtime.coordination.session import NoAuthError, NoNodeError
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.stored_data import UnknownFormatError
-from tests import recorded
+from tests.helpers.recordings import recorded
 from tests.integration.zookeeper import ZooKeeper
 from tests.integration.zookeeper_session import WAIT_SECONDS, connected
 

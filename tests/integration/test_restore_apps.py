@@ -15,7 +15,8 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.operations.recovery.apps.refill import HOLD
 from mesosctl.shared.disk_space import DiskSpace
-from tests import recorded, strict_mesos
+from tests import strict_mesos
+from tests.helpers.recordings import recorded
 from tests.integration.resident_app import ROLE
 from tests.integration.restore_site import POD, SMALL, VOLUMES, Site, database, running, with_password
 from tests.integration.small_disks import MB, mounted

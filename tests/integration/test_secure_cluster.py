@@ -28,9 +28,9 @@ from mesosctl.security import vault
 from mesosctl.tasks import STAGES, resources_of
 from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport.http.client import HttpClient
+from tests.helpers.ports import SITE_PORTS, free_port
+from tests.helpers.waiting import eventually
 from tests.integration.zookeeper import ZooKeeper
-from tests.ports import SITE_PORTS, free_port
-from tests.waiting import eventually
 
 WAIT_SECONDS = 300.0
 INSTANCES = 2

@@ -18,11 +18,11 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, HealthCheck, TaskInfo
-from tests.authority import Authority
+from tests.helpers.processes import processes_of
+from tests.helpers.sites.authority import Authority
+from tests.helpers.waiting import eventually
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK_ID, FakeMaster
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site
-from tests.processes import processes_of
-from tests.waiting import eventually
 
 CHECK_SECONDS = 2.0
 ASK = """

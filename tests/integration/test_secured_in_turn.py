@@ -20,11 +20,11 @@ from typing import Any
 
 import pytest
 
-from tests.authority import Authority
+from tests.helpers.logs import assert_no_traceback
+from tests.helpers.ports import SITE_PORTS, free_port
+from tests.helpers.sites.authority import Authority
+from tests.helpers.waiting import eventually
 from tests.integration.zookeeper import ZooKeeper
-from tests.logs import assert_no_traceback
-from tests.ports import SITE_PORTS, free_port
-from tests.waiting import eventually
 
 WAIT_SECONDS = 180.0
 SECRETS = {"ops": "s3cret-ops", "agent": "s3cret-agent", "marathon": "s3cret-marathon"}

@@ -31,7 +31,7 @@ from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskGroupInfo, TaskInfo, TaskState
 from mesosctl.runtime.tls import executor_variables, load_client_tls, load_server_tls
 from mesosctl.tasks.mesos import service as mesos_service
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 from tests.integration.browser import chromium
 from tests.integration.secured_site import ACLS, SECRET, Secure
 

@@ -10,9 +10,9 @@ import pytest
 from mesosctl.transport import TransportError, pool
 from mesosctl.transport.http.tunnel import Forwarder
 from mesosctl.transport.pool import connect_anew, open_transport, share_logins
+from tests.helpers.waiting import eventually
 from tests.integration.sshd import make_cluster, make_key
 from tests.integration.transports import key, make_sshd, transport
-from tests.waiting import eventually
 
 __all__ = ["key", "make_sshd", "transport"]
 

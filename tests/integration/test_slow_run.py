@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.waiting import eventually
+from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("git")]
 
@@ -71,7 +71,7 @@ class Repository:
         (self.root / "build/ran").mkdir(parents=True)
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
         return subprocess.Popen(
-            [sys.executable, "-m", "tests.slow_run", "--workers=1", *arguments],
+            [sys.executable, "-m", "tests.helpers.tiers.slow_run", "--workers=1", *arguments],
             cwd=self.root,
             env=inherited | orders,
             stdout=subprocess.PIPE,
@@ -92,8 +92,8 @@ class Repository:
 @pytest.fixture
 def repository(tmp_path: Path) -> Repository:
     (tmp_path / "tests/cluster").mkdir(parents=True)
-    for name in ("__init__.py", "slow_run.py", "slow_parts.py"):
-        shutil.copy(Path(__file__).parents[1] / name, tmp_path / "tests")
+    shutil.copy(Path(__file__).parents[1] / "__init__.py", tmp_path / "tests")
+    shutil.copytree(Path(__file__).parents[1] / "helpers", tmp_path / "tests/helpers")
     for name in MODULES:
         (tmp_path / f"tests/cluster/test_{name}.py").write_text(MODULE.format(name=name))
     (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = slow\n")

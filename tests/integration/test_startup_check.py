@@ -12,8 +12,8 @@ from contextlib import contextmanager
 import pytest
 
 from mesosctl.errors import ExitCode
+from tests.helpers.waiting import eventually
 from tests.integration.ingress_site import SERVER, site
-from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

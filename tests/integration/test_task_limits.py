@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.helpers.logs import assert_no_traceback
 from tests.integration.isolation import ROOT, needs_cgroups, remove_groups
 from tests.integration.marathon import alone, site
-from tests.logs import assert_no_traceback
 
 NOISE = "while sleep 0.05; do printf %0400d 7; done"
 SMALL = {"cpus": 0.01, "mem": 16}

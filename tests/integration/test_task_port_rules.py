@@ -21,9 +21,9 @@ import pytest
 from mesosctl.inventory.load import read_bytes
 from mesosctl.tasks.firewall.task_port_filter import TABLE, UNIT, FilterUnit, render_rules
 from mesosctl.templates import render
-from tests import needs
+from tests.helpers.tiers import needs
+from tests.helpers.waiting import eventually
 from tests.integration.namespaces import Namespace, temporary_namespace
-from tests.waiting import eventually
 
 pytestmark = pytest.mark.needs(needs.HOSTS, needs.IPV6, "ip", "nft")
 

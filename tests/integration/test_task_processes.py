@@ -21,15 +21,15 @@ from mesosctl.runtime.protocol.basics import DurationInfo, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, Environment, KillPolicy, LinuxInfo
 from mesosctl.runtime.protocol.resources import Value
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.processes import processes_of, wait_for_processes
+from tests.helpers.waiting import eventually
 from tests.integration.agent import running_agent
 from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
 from tests.integration.isolation import ROOT, groups, mesos, needs_cgroups, remove_groups, resources
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site, site
 from tests.integration.task_groups import ends, group, member
 from tests.integration.task_secrets import KEY, PASSWORD, SECRET_VARIABLE, SECRET_VOLUME, assert_hides_secrets, shown_by
-from tests.processes import processes_of, wait_for_processes
-from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

@@ -26,7 +26,9 @@ from mesosctl.resources.program import assemble_program
 from mesosctl.transport import LoginMethod, TransportError
 from mesosctl.transport.logins import own_login
 from mesosctl.transport.ssh import SingleKeyTransport, SshConnection, SshTransport, TransportWithoutClusterKey
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
 from tests.integration.transports import (
     Open,
@@ -40,8 +42,6 @@ from tests.integration.transports import (
     transport,
     typing,
 )
-from tests.ports import free_port
-from tests.waiting import eventually
 
 __all__ = ["client", "key", "make_sshd", "transport"]  # fixtures
 

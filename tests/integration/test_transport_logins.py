@@ -25,12 +25,12 @@ from mesosctl.transport.host_key_scan import State, scan
 from mesosctl.transport.logins import login_answers
 from mesosctl.transport.logins.prompts import share_prompts
 from mesosctl.transport.ssh import SingleKeyTransport, SshTransport, TransportWithoutClusterKey
-from tests import processes
+from tests.helpers import processes
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import eventually
 from tests.integration.company_logins import CODE_PROMPT, CODES, get_ticket, kerberos_realm, make_sshd_with_codes
 from tests.integration.sshd import SSHD, make_cluster, make_key, secret, user
 from tests.integration.transports import client, failure, key, make_sshd, output, ssh_agent, transport, typing
-from tests.ports import free_port
-from tests.waiting import eventually
 
 __all__ = ["client", "key", "make_sshd", "transport"]  # fixtures
 

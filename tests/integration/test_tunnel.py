@@ -18,9 +18,9 @@ from mesosctl.transport import TransportError
 from mesosctl.transport.http import route, tunnel
 from mesosctl.transport.http.route import Routes
 from mesosctl.transport.logins.prompts import share_prompts
+from tests.helpers.ports import free_port
 from tests.integration.sshd import Sshd, make_cluster, make_key
 from tests.integration.transports import client, key, make_sshd
-from tests.ports import free_port
 
 __all__ = ["client", "key", "make_sshd"]
 

@@ -26,11 +26,11 @@ from mesosctl.resources.types import File, Service
 from mesosctl.runtime.coordination.registry_zookeeper import READS_AT_ONCE, ZooKeeperStorage
 from mesosctl.tasks.safety_checks import zookeeper_versions
 from mesosctl.tasks.zookeeper import configuration, package, scripts, service, snapshots, tls
+from tests.helpers.ports import free_port
+from tests.helpers.waiting import wait_until_started
 from tests.integration.zookeeper_jars import DEBIAN, LINES, install_java_11, jars
 from tests.integration.zookeeper_session import connected
-from tests.ports import free_port
 from tests.unit.engine.zookeeper_facts import FUNCTIONS
-from tests.waiting import wait_until_started
 
 pytestmark = pytest.mark.slow
 

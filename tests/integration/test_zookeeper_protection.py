@@ -17,8 +17,8 @@ from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.runtime.coordination.session import NoAuthError, ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
+from tests.helpers.waiting import eventually_async
 from tests.integration.zookeeper import ZooKeeper
-from tests.waiting import eventually_async
 
 TIMEOUT = 30.0
 """Of sessions."""

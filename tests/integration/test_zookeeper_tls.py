@@ -11,10 +11,10 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.tasks.zookeeper import session
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
+from tests.helpers.waiting import eventually_async
 from tests.integration.candidate import candidate_process
 from tests.integration.zookeeper import ZooKeeper
-from tests.waiting import eventually_async
 
 INVENTORY = """\
 name: zookeeper-tls

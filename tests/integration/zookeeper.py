@@ -12,9 +12,9 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import build_class_path
-from tests import needs
-from tests.ports import free_port
-from tests.waiting import ends_of_logs, wait_until_started
+from tests.helpers.ports import free_port
+from tests.helpers.tiers import needs
+from tests.helpers.waiting import ends_of_logs, wait_until_started
 
 _CLASSES = "/usr/share/java/zookeeper.jar:/usr/share/java/zookeeper-jute.jar:/usr/share/java/*"
 _SERVER = "org.apache.zookeeper.server.ZooKeeperServerMain"

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from mesosctl.distribution.debian import find_mirrors
 from mesosctl.tasks.zookeeper.package import PACKAGE
-from tests.install_python import install_from_conda_forge
+from tests.helpers.tiers.install_python import install_from_conda_forge
 
 DEBIAN = {"3.4": "bullseye", "3.8": "bookworm", "3.9": "trixie"}
 PYSPARK = {"3.6": "3.3.4"}

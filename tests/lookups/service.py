@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from tests.helpers.waiting import eventually
 from tests.lookups.network import private_network
 from tests.lookups.servers import Behaviour, NameServer, serving
-from tests.waiting import eventually
 
 RESOLVER, MASTER = "127.0.53.1", "192.0.2.1"
 

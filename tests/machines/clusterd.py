@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests import lab_proxy
+from tests.helpers.sites import lab_proxy
+from tests.helpers.sites.repositories import served, sign_debs
 from tests.machines.conftest import Machines
 from tests.machines.image import image
 from tests.machines.machine import MEMORY_MB, machines
-from tests.repositories import served, sign_debs
 
 RESOURCES = {"cpus": 4, "mem": 1024, "disk": 1024}
 """What each agent offers. Such a machine has one processor, which is too little for the executors' shares."""

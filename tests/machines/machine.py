@@ -18,9 +18,9 @@ from mesosctl.lab.docker import ensure_engine
 from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.machine import list_routed_networks
 from mesosctl.lab.state import hold_machine_lock
+from tests.helpers.waiting import wait_until_started
 from tests.machines.image import Image
 from tests.machines.kernel import find_kernel
-from tests.waiting import wait_until_started
 
 MEMORY_MB = 1024
 BOOT_TIMEOUT = 300.0

@@ -22,8 +22,8 @@ from tests.cluster import by_hand
 from tests.cluster.apache import AGENTS, BY_HAND, ROLES, SPARE, start_cluster, start_old_cluster
 from tests.cluster.apache_scenario import Scenario, task_ids
 from tests.cluster.conftest import Cluster
+from tests.helpers.waiting import eventually
 from tests.machines.clusterd import RESOURCES, make_machines
-from tests.waiting import eventually
 
 PACKAGE = os.environ.get("MESOSCTL_TESTS_CLUSTERD", "")
 NO_PACKAGE = "needs a build of Clusterd with TLS for Debian 12: set MESOSCTL_TESTS_CLUSTERD to its .deb file"

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
+from tests.helpers.waiting import eventually
 from tests.machines.conftest import Site, SiteFactory
-from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 SERVER, AGENT = "h1", "h2"

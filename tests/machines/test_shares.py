@@ -17,11 +17,11 @@ import pytest
 import mesosctl
 from tests.cluster import shares
 from tests.cluster.shares import PATIENCE, SharedHost, call
+from tests.helpers.waiting import eventually
 from tests.integration.marathon import alone
 from tests.integration.programs import Programs
 from tests.machines.image import image
 from tests.machines.machine import Machine, machines
-from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 SLICE = "/sys/fs/cgroup/mesos.slice"

@@ -18,10 +18,10 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.editions import LATEST
+from tests.helpers.waiting import eventually
 from tests.machines.conftest import Site, SiteFactory
 from tests.machines.databases import Database, Postgres, Redis
 from tests.machines.machine import Machine
-from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 HOST = "h1"

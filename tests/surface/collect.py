@@ -17,7 +17,7 @@ import click
 import yaml
 
 import mesosctl
-from tests.ports import free_port
+from tests.helpers.ports import free_port
 from tests.surface.identifiers import identifiers
 
 PROGRAMS = ("master", "agent", "marathon")

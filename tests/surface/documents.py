@@ -15,8 +15,9 @@ from typing import Any
 import yaml
 
 from mesosctl.lab import Lab
-from tests import forked, recorded
 from tests.cluster.labs import further_addresses
+from tests.helpers import forked
+from tests.helpers.recordings import recorded
 
 TOUR = """
 0 lab up: --name {lab} --hosts 1

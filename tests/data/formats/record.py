@@ -18,11 +18,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from tests.ports import free_port
+
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from tests.integration.marathon import Marathon
 from tests.integration.programs import Programs, Scheduler
 from tests.integration.zookeeper import ZooKeeper
-from tests.ports import free_port
 
 PATH = "/internal/agent"
 """Where agents register. Releases have it in different modules."""

@@ -13,7 +13,7 @@ from mesosctl.runtime.agent.journal import FileChange, Journal, apply_changes
 from mesosctl.runtime.agent.recovery import read_checkpoints
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
-from tests.unit.agent_bench import AGENT_ID, Bench
+from tests.helpers.runtime.agent_bench import AGENT_ID, Bench
 
 
 class Disk:

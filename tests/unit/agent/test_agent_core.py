@@ -11,7 +11,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.resources import Image
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskState, TaskStatus
-from tests.unit.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, MASTER, Bench, scalar, task
+from tests.helpers.runtime.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, MASTER, Bench, scalar, task
 
 Reason = TaskStatus.Reason
 

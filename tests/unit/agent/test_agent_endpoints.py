@@ -22,8 +22,8 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.server_address import ServerAddress
+from tests.helpers.runtime.agent_bench import Bench, task
 from tests.unit.agent.web import Web, subscribe, update, with_web
-from tests.unit.agent_bench import Bench, task
 
 JSON, PROTOBUF = MediaType.JSON, MediaType.PROTOBUF
 

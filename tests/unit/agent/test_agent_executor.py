@@ -26,7 +26,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, KillPolicy
 from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.tasks import CheckInfo, ExecutorInfo, HealthCheck, TaskInfo, TaskState, TaskStatus
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 KILLED_BY_TERM = int(signal.SIGTERM)
 

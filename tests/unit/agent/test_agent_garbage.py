@@ -14,8 +14,8 @@ from mesosctl.runtime.agent.garbage import Kind
 from mesosctl.runtime.agent.sandbox import create_sandbox
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc, mark_ended
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.runtime.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, task
 from tests.unit.agent.restarts import Disk, first_agent, next_agent
-from tests.unit.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, task
 
 WEEK = 7 * 24 * 3600.0
 

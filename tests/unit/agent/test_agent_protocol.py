@@ -12,8 +12,8 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
 from mesosctl.runtime.resources import Resources
+from tests.helpers.runtime.master_cluster import MASTER, RESOURCES
 from tests.unit.master.web import Running, run
-from tests.unit.master_cluster import MASTER, RESOURCES
 
 INFO = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).to_messages())
 REGISTER: dict[str, Any] = {"type": "Register", "agent": json.loads(msgspec.json.encode(INFO)), "version": "1.11.0"}

@@ -37,9 +37,9 @@ from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.resources import Attribute, Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
-from tests import needs
+from tests.helpers.runtime.agent_bench import AGENT_ID, CUSTOM, MASTER, Bench, task
+from tests.helpers.tiers import needs
 from tests.unit.agent.restarts import Disk, KilledError, first_agent, next_agent, run_journal, volume
-from tests.unit.agent_bench import AGENT_ID, CUSTOM, MASTER, Bench, task
 
 Reason = TaskStatus.Reason
 TERMINAL = {TaskState.TASK_FINISHED, TaskState.TASK_FAILED, TaskState.TASK_DROPPED, TaskState.TASK_KILLED}

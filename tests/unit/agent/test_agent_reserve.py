@@ -13,8 +13,8 @@ from mesosctl.runtime.agent.journal import Journal, replay_journal
 from mesosctl.runtime.agent.recovery import read_checkpoints
 from mesosctl.runtime.agent.reserve import RESERVED_BYTES, RESERVED_INODES, Reserve
 from mesosctl.shared.disk_space import DiskSpace
+from tests.helpers.runtime.agent_bench import task
 from tests.unit.agent.restarts import first_agent, run_journal
-from tests.unit.agent_bench import task
 
 
 def disk(monkeypatch: pytest.MonkeyPatch, *free: int) -> None:

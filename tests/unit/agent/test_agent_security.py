@@ -12,9 +12,9 @@ import pytest
 from mesosctl.runtime.authorization import OBJECT_KEYS, Acls
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.runtime.agent_bench import FRAMEWORK_ID, task
 from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
 from tests.unit.agent.web import Web, subscribe, update, with_web
-from tests.unit.agent_bench import FRAMEWORK_ID, task
 from tests.unit.servers.access import ANY, NONE, acls, some
 
 NESTED = ("LAUNCH", "WAIT", "KILL", "REMOVE")

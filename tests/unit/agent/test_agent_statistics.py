@@ -20,7 +20,7 @@ from mesosctl.runtime.process import processes
 from mesosctl.runtime.protocol.basics import ExecutorID
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import ExecutorInfo
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 
 def executor(name: str, pid: int | None = None) -> ExecutorRecord:

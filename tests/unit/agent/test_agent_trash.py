@@ -25,10 +25,10 @@ from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.disk_space import DiskSpace
+from tests.helpers.runtime.agent_bench import task
 from tests.unit.agent.deep_trees import DEPTH, nest
 from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
 from tests.unit.agent.web import Web, running
-from tests.unit.agent_bench import task
 
 WEEK = 7 * 86400.0
 DATA = {"a": "1", "b": "2", "sub/c": "3"}

@@ -7,7 +7,7 @@ import uuid
 from mesosctl.runtime.agent.updates import StatusUpdates
 from mesosctl.runtime.protocol.basics import FrameworkID, TaskID
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 FRAMEWORK = FrameworkID("f")
 

@@ -14,7 +14,7 @@ from mesosctl.runtime.download_progress import Phase, Progress
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.protocol.basics import Labels
-from tests.unit.agent_bench import Bench, task
+from tests.helpers.runtime.agent_bench import Bench, task
 
 MB = 2**20
 

@@ -27,8 +27,8 @@ from mesosctl.shared.marathon_model.names import (
     names_of,
     task_name,
 )
+from tests.helpers.runtime.marathon_api import Api
 from tests.unit.marathon.logins import CONFINED, VOLUME, Run, app, ask, docker, flags, pod, run
-from tests.unit.marathon_api import Api
 
 __all__ = ["flags", "run"]  # fixtures
 

@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.task_labels import HOST_SHUTDOWN, label_value
 from mesosctl.tasks.mesos.service import STOP_TASKS_SECONDS
-from tests.unit.agent_bench import CUSTOM, Bench, task
+from tests.helpers.runtime.agent_bench import CUSTOM, Bench, task
 
 
 def grace(seconds: float) -> KillPolicy:

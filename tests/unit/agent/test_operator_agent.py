@@ -11,8 +11,8 @@ from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.operator import CommonCall
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.runtime.agent_bench import task
 from tests.unit.agent.web import Web, with_web
-from tests.unit.agent_bench import task
 
 CHANGING = {Call.Type.GET_METRICS, Call.Type.GET_CONTAINERS}
 """What they tell passes with time."""

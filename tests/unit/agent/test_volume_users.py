@@ -16,8 +16,8 @@ from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
 from mesosctl.shared.marathon_model import parse_app, same_config, update_app
 from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
-from tests import needs
-from tests.unit.marathon_api import serving
+from tests.helpers.runtime.marathon_api import serving
+from tests.helpers.tiers import needs
 
 PASSWD = b"root:x:0:0::/:\npostgres:x:999:998::/:\nbroken\ntoor:x:0:7::/:\ngroup:x:65519:1::/:\npostgres:x:5:5::/:\n"
 ACCOUNT, FIRST, SECOND = Ids(65519, 65519), Ids(41001, 41001), Ids(41002, 41002)

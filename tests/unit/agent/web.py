@@ -25,8 +25,8 @@ from mesosctl.runtime.protocol.codec import encode
 from mesosctl.runtime.protocol.executor import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.server_address import ServerAddress
-from tests.ports import free_port
-from tests.unit.agent_bench import FRAMEWORK_ID, Bench, usage
+from tests.helpers.ports import free_port
+from tests.helpers.runtime.agent_bench import FRAMEWORK_ID, Bench, usage
 
 
 class Web(Bench):

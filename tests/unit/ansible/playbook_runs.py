@@ -17,7 +17,7 @@ from mesosctl.ansible.memory import RunMemory
 from mesosctl.inventory.load import load_inventory
 from mesosctl.resources.program import Mode
 from mesosctl.transport.pool import open_transport
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 ROLES = Path(__file__).parents[3] / "roles"
 INVENTORY = Path("inventory.yaml")

@@ -20,7 +20,7 @@ from mesosctl import tasks
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.tasks.components import COMPONENTS
-from tests import needs
+from tests.helpers.tiers import needs
 from tests.unit.ansible.role_settings import NAMES, ROLES
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGogfb/byE/p0rTOdjP4PGHvbQ0cCV5kFC+JlpNHPB5T"

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from mesosctl.ansible.versions import NEWEST_TESTED, IncompatibleAnsibleError
-from tests import needs
 from tests.cluster.playbooks import ROLES, run
-from tests.unit.imports import imports_of
+from tests.helpers.repository.imports import imports_of
+from tests.helpers.tiers import needs
 
 ROOT = ROLES.parent
 INTERNALS = ROOT / "mesosctl/ansible/internals.py"
@@ -54,7 +54,9 @@ def test_every_function_of_that_module_reports_an_incompatible_release():
 
 
 def test_the_message_and_the_manual_name_the_version_that_ci_tests():
-    (pin,) = re.findall(r"^ansible-core==(\S+)$", (ROOT / "tests/newest-tools.txt").read_text(), re.MULTILINE)
+    (pin,) = re.findall(
+        r"^ansible-core==(\S+)$", (ROOT / "tests/helpers/tiers/newest-tools.txt").read_text(), re.MULTILINE
+    )
     message = str(IncompatibleAnsibleError("9.0.0", "a reason"))
 
     assert f"tested with ansible-core up to {pin}." in message

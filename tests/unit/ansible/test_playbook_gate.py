@@ -28,9 +28,9 @@ from mesosctl.resources.types import Service
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.safety_checks import zookeeper_members
+from tests.helpers.toolkit.refusing_checks import DANGER
 from tests.unit.ansible.playbook_runs import INVENTORY, ROLES, first_tasks, playbook
 from tests.unit.operations.every_operation import cluster, control_machine, hosts, master
-from tests.unit.refusing_checks import DANGER
 
 __all__ = ["hosts", "master", "playbook"]  # fixtures
 

@@ -24,6 +24,7 @@ from mesosctl.security import vault
 from mesosctl.settings.fields import Key
 from mesosctl.settings.kinds import Boolean, Choice
 from mesosctl.tasks.mesos.python import platform_of
+from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.ansible.role_settings import (
     NAMES,
     OF_HOST_READ_BY,
@@ -34,7 +35,6 @@ from tests.unit.ansible.role_settings import (
     with_settings,
 )
 from tests.unit.components.made_up import KEYS, facts_of
-from tests.unit.expected_files import assert_same
 
 HOST_OF = {
     "zookeeper": "zookeeper",

@@ -13,8 +13,9 @@ import pytest
 import mesosctl.ansible
 from mesosctl.inventory.load import read_bytes
 from mesosctl.security import vault
-from tests import leaks, needs
 from tests.cluster.playbooks import run
+from tests.helpers import leaks
+from tests.helpers.tiers import needs
 
 SECRET = 'pa55/w"rd & é'
 SOURCES = {path.name: path.read_text() for path in Path(mesosctl.ansible.__file__).parent.glob("*.py")}

@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import mesosctl
-from tests.unit.imports import modules_imported
+from tests.helpers.repository.imports import modules_imported
 
 HOME = Path(mesosctl.__file__).parent
 CLI = sorted((HOME / "cli").rglob("*.py"))

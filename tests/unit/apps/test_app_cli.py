@@ -13,7 +13,7 @@ from mesosctl.cli import connection, root
 from mesosctl.cli.app.list import list_
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.settings.references import read_secret_reference
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.apps.answers import app, task
 from tests.unit.cli.command_line import HEAVY, imported_by, run
 

@@ -21,8 +21,8 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.transport import TransportError
 from mesosctl.transport.http.client import HttpClient, Login
-from tests.ports import free_port
-from tests.unit.app_server import serving
+from tests.helpers.ports import free_port
+from tests.helpers.runtime.app_server import serving
 
 
 def fine(*_: Any) -> tuple[int, Any]:

@@ -41,7 +41,7 @@ from mesosctl.shared.marathon_model.volume_changes import defined_sizes, volume_
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 from mesosctl.support.text import printable
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.apps.answers import (
     BEGUN,
     EARLIER,

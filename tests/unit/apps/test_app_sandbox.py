@@ -14,7 +14,7 @@ from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.transport.http.client import HttpClient, Login
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 
 TASK = "web.instance-c7357586-8a90-4769-ab5c-96adb30d5f5c._app.1"
 MOST = 1000

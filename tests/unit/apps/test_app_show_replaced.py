@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.cli.command_line import run
 
 REPLACED = {"id": "single.old", "host": "h4", "unreachableSince": "2020-01-01T00:00:00.000Z", "givenUp": True}

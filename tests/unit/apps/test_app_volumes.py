@@ -19,8 +19,8 @@ from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.agent_bench import Bench, task
-from tests.unit.app_server import serving
+from tests.helpers.runtime.agent_bench import Bench, task
+from tests.helpers.runtime.app_server import serving
 
 UUID = "c7357586-8a90-4769-ab5c-96adb30d5f5c"
 Source = Resource.DiskInfo.Source

@@ -13,7 +13,7 @@ from mesosctl.clients.master import Master
 from mesosctl.inspection.apps.overview import Overview, filter_tasks, sort_rows
 from mesosctl.inventory.load import load_inventory
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 
 UUID = "03d7a19b-0000-0000-0000-000000000000"
 INVENTORY = """

@@ -17,7 +17,8 @@ from mesosctl.runtime.executor.task_life import DEFAULT_KILL_GRACE_SECONDS
 from mesosctl.shared.marathon_model import App, parse_app, parse_pod
 from mesosctl.shared.marathon_model.job import JobSpec
 from mesosctl.shared.marathon_model.json_reader import read
-from tests.unit import field_reference
+from tests.helpers.recordings.expected_files import assert_same
+from tests.helpers.repository import field_reference
 from tests.unit.apps.definition_examples import (
     APACHE_SETUP,
     PRINTED_EXAMPLES,
@@ -30,7 +31,6 @@ from tests.unit.apps.definition_examples import (
     list_unknown_fields,
     print_example,
 )
-from tests.unit.expected_files import assert_same
 
 ROOT = Path(__file__).parents[3]
 PARSERS = {"app": parse_app, "pod": parse_pod, "job": lambda body: read(body, JobSpec)}

@@ -17,11 +17,11 @@ from mesosctl.cli.output.job_runs import write_output
 from mesosctl.errors import ExitCode
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
+from tests.helpers.runtime.marathon_api import Api
 from tests.unit.marathon.logins import VOLUME, Run, app, ask, docker, pod, run
 from tests.unit.marathon.logins import flags as login_flags
 from tests.unit.marathon.samples import job
-from tests.unit.marathon_api import Api
 
 __all__ = ["login_flags", "run"]  # fixtures
 

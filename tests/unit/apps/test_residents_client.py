@@ -10,7 +10,7 @@ from aiohttp import web
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.residents import Residents
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.fake_server import play, served
+from tests.helpers.runtime.fake_server import play, served
 
 
 def test_a_step_succeeds_if_it_ends_the_instance_and_so_has_no_answer():

@@ -9,7 +9,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretUndo
 from mesosctl.shared.marathon_model.answers.secrets import PreviousValue, SecretList, SecretStatus
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 
 
 def changed(name: str, *, on_previous: str, up_to_date: tuple[str, ...] = ()) -> SecretStatus:

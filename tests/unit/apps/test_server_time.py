@@ -12,7 +12,7 @@ import pytest
 from mesosctl.cli.output.times import format_age
 from mesosctl.transport.http import server_time
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 
 LOCAL = 1_000_000_000
 

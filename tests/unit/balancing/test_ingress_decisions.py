@@ -27,13 +27,13 @@ from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.deployment_groups import get_access_settings, resolve_members
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream, compute_exposure
 from mesosctl.tasks.ingress import service
-from tests.calls import calls
-from tests.server_certificates import chain_for, chain_signed_with_sha1
+from tests.helpers.calls import calls
+from tests.helpers.runtime.marathon_api import Api, api_test
+from tests.helpers.sites.server_certificates import chain_for, chain_signed_with_sha1
 from tests.unit.balancing.samples import FACTS, VALID, app, cluster_of
 from tests.unit.marathon.previews import INGRESS, previewed
 from tests.unit.marathon.previews import web as container
 from tests.unit.marathon.served_apps import SHOP, Cluster, web
-from tests.unit.marathon_api import Api, api_test
 
 IN_GROUP = SHOP | {"HAPROXY_DEPLOYMENT_GROUP": "shop"}
 GUARDED = IN_GROUP | {"HAPROXY_0_AUTH": VALID["AUTH"]}

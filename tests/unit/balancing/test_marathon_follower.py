@@ -14,7 +14,7 @@ from aiohttp.test_utils import TestServer
 
 from mesosctl.runtime.balancing import follower
 from mesosctl.runtime.balancing.follower import MarathonFollower
-from tests.unit.fake_server import play
+from tests.helpers.runtime.fake_server import play
 
 
 class Access(NamedTuple):

@@ -11,7 +11,7 @@ import pytest
 from mesosctl.runtime.ingress import findings, reachability
 from mesosctl.runtime.ingress.reachability import TaskContact, find_contact_error
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
-from tests.server_certificates import chain_for
+from tests.helpers.sites.server_certificates import chain_for
 
 SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"
 NOT_IMPLEMENTED, BAD_REQUEST = b"HTTP/1.0 501 No\r\n\r\n", b"HTTP/1.1 400 No\r\n\r\n"

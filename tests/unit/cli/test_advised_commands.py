@@ -5,8 +5,8 @@ import ast
 import click
 import pytest
 
-from tests.advice import commands_in, parse
-from tests.unit.toolkit_source import modules
+from tests.helpers.repository.advice import commands_in, parse
+from tests.helpers.repository.toolkit_source import modules
 
 VALUE = "{}"
 """Stands for what is known only when the message is made."""

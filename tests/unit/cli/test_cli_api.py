@@ -6,7 +6,7 @@ import pytest
 
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.operations.apps.api_call import build_api_call
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.cli.command_line import run
 
 LOGIN = {"MESOSCTL_USER": "ann", "MESOSCTL_PASSWORD": "secret"}

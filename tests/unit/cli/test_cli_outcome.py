@@ -28,9 +28,9 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.unit.cli.command_line import INVENTORY, PHRASE, SECRET
-from tests.unit.fake_hosts import FakeHosts
 from tests.unit.operations.agents import AGENT
 
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import click
 
+from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.cli.command_reference import HEADING, render_commands, split_help, walk_commands
-from tests.unit.expected_files import assert_same
 
 PAGE = Path(__file__).parents[3] / "docs/reference/commands.md"
 
 
 def test_the_page_has_the_current_help_of_every_command():
-    """tests/unit/test_manual.py checks that the examples on the page can be parsed."""
+    """tests/unit/project/test_manual.py checks that the examples on the page can be parsed."""
     written_by_hand, _, _ = PAGE.read_text().partition(HEADING)
     assert_same(written_by_hand + render_commands(), PAGE)
 

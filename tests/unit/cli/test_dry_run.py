@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.cli.command_line import INVENTORY, commands, run
 
 READS = {

@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl.cli import main
 from mesosctl.support.expiry import HOST, Expiry, find_expiring
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 
 
 class _Marathon(BaseHTTPRequestHandler):

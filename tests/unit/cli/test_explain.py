@@ -17,8 +17,8 @@ from mesosctl.problems import Problem
 from mesosctl.problems.catalogue import DECLARATIONS, accepts, find_declarations, is_known
 from mesosctl.problems.ids import IdKind
 from mesosctl.tasks.components import COMPONENTS
-from tests.unit.expected_files import assert_same
-from tests.unit.toolkit_source import modules
+from tests.helpers.recordings.expected_files import assert_same
+from tests.helpers.repository.toolkit_source import modules
 
 PAGE = Path(__file__).parents[3] / "docs/reference/checks.md"
 TAKE_AN_ID = ("Problem", "_of_apps", "HostFailure", "TransportError", "AgentChange", "Withdrawal")

@@ -11,7 +11,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.verdict import Consequences, GainedAndLost
 from mesosctl.verify.results import VerifyResult
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 
 def test_a_tcp_port_is_not_called_a_url():

@@ -14,7 +14,7 @@ from mesosctl.operations.access import agent_logins
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import safety_checks
 from mesosctl.transport.host_key_scan import State
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 SERVERS = ["m1", "m2", "m3"]
 

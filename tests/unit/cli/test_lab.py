@@ -23,7 +23,7 @@ from mesosctl.lab.docker import DockerEngine
 from mesosctl.lab.inventory import assign_roles, render_lab_inventory
 from mesosctl.lab.state import LabState
 from mesosctl.model import Role
-from tests import needs
+from tests.helpers.tiers import needs
 
 SOURCES = """\
 # The office's mirror

@@ -9,7 +9,7 @@ from mesosctl.cli.session import Session
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import MastersHealth
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 
 @pytest.fixture

@@ -29,9 +29,9 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, DrainState, FrameworkIn
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
 from mesosctl.shared import marathon_model as model
-from tests import recorded
-from tests.unit.marathon_api import serving
-from tests.unit.master_cluster import Cluster
+from tests.helpers.recordings import recorded
+from tests.helpers.runtime.marathon_api import serving
+from tests.helpers.runtime.master_cluster import Cluster
 
 KINDS = {kind.name: kind for kind in (AGENTS, GONE, RESTRICTIONS, MACHINES, QUOTAS, WEIGHTS)}
 MARATHONS = {

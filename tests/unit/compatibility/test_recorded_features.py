@@ -25,7 +25,7 @@ from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.shared import logins
 from mesosctl.shared.marathon_model.job import JobSpec
-from tests import recorded
+from tests.helpers.recordings import recorded
 
 
 @pytest.fixture(scope="module", params=recorded.releases("features.backup"))

@@ -21,7 +21,7 @@ from mesosctl.model import Role, learned
 from mesosctl.model.record import Record, format_record, merge_records, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
-from tests import recorded
+from tests.helpers.recordings import recorded
 
 RECORDINGS = [
     (release, name) for name in ("members.json.gz", "described-members.json.gz") for release in recorded.releases(name)

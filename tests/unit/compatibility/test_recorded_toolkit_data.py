@@ -26,7 +26,7 @@ from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import Block, Command, File, Resource, SettingLine
 from mesosctl.security import vault
 from mesosctl.tasks.common import former_version
-from tests import recorded
+from tests.helpers.recordings import recorded
 
 PASSPHRASE = Secret("test", recorded.PASSPHRASE)
 BUNDLES = [(release, format) for format in (1, 2) for release in recorded.releases(f"bundle-{format}.tar.gz")]

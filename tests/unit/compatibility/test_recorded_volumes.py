@@ -17,7 +17,7 @@ from mesosctl.operations.storage.volume_file import TarSource
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import File
 from mesosctl.runtime.marathon.store import records
-from tests import recorded
+from tests.helpers.recordings import recorded
 
 PASSPHRASE = Secret("test", recorded.PASSPHRASE)
 pytestmark = pytest.mark.parametrize("release", recorded.releases("volumes.backup"))

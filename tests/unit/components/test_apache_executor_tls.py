@@ -18,7 +18,7 @@ from mesosctl.resources.program import APPLY, Mode, compile_program
 from mesosctl.resources.types import Command, FileReverted
 from mesosctl.tasks.mesos import configuration, executor_tls
 from mesosctl.tasks.mesos.flags import agent_flags
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 
 HOST = Host(name="a1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
 

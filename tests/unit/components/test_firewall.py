@@ -30,7 +30,7 @@ from mesosctl.tasks.firewall import closing, edit, opening, rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.safety_checks.firewall import find_refusals
 from mesosctl.transport.http.client import HttpClient
-from tests import needs
+from tests.helpers.tiers import needs
 
 INVENTORY = """\
 name: c

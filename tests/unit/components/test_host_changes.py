@@ -32,7 +32,7 @@ from mesosctl.tasks.docker import repository
 from mesosctl.tasks.mesos import os_packages
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.packages.tools import PROGRAMS
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 from tests.unit.components.made_up import KEYS, facts_of
 
 PAGE = Path(__file__).parents[3] / "docs/reference/host-changes.md"

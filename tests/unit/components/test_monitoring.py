@@ -22,7 +22,7 @@ from mesosctl.tasks import safety_checks
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.monitoring import service as monitoring
 from mesosctl.tasks.sections.monitoring import Monitoring
-from tests.unit.mesos_golden import FOLDER
+from tests.helpers.recordings.mesos_golden import FOLDER
 
 DEBIAN, REDHAT = make_typical_facts("debian"), make_typical_facts("redhat")
 M1 = Host(

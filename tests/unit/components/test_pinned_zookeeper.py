@@ -23,7 +23,7 @@ from mesosctl.operations.upgrade import choice
 from mesosctl.operations.upgrade.package_versions import HostPackages
 from mesosctl.tasks.safety_checks import software
 from mesosctl.tasks.zookeeper import package
-from tests.ports import free_port
+from tests.helpers.ports import free_port
 
 ROCKY = make_typical_facts("redhat")
 CONTENT = b"stands for the release"

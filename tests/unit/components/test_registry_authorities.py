@@ -12,7 +12,7 @@ from mesosctl.inspection.check import HostView, host
 from mesosctl.inspection.check.clock import ClockOffset
 from mesosctl.inventory.load import read_bytes
 from mesosctl.tasks.docker import registries
-from tests import recorded
+from tests.helpers.recordings import recorded
 
 INVENTORY = """
 masters: [m1]

@@ -19,8 +19,8 @@ from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Block, File, FileReverted, Link, SettingLine
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
+from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.components.made_up import KEYS, facts_of
-from tests.unit.expected_files import assert_same
 
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs/reference/shared-files.md"

@@ -23,7 +23,7 @@ from mesosctl.tasks.mesos import sbin, start_scripts
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.system import java
-from tests import needs
+from tests.helpers.tiers import needs
 
 AGENT = Host(name="a", address="10.0.0.1", roles=frozenset({Role.AGENT}))
 CLUSTER = Cluster(name="c", hosts=(AGENT,), path=Path("inventory.yaml"), state_dir=Path("state"))

@@ -27,9 +27,9 @@ from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import Block, FileReverted, Resource, ServiceRemoved
 from mesosctl.tasks import COMPONENT_NAMES, STAGES, resources_of
 from mesosctl.tasks.mesos.python import platform_of
-from tests.calls import count_own_calls
+from tests.helpers.calls import count_own_calls
+from tests.helpers.recordings.expected_files import UPDATE
 from tests.unit.components.made_up import KEYS, facts_of
-from tests.unit.expected_files import UPDATE
 
 GOLDEN = Path(__file__).parents[1] / "golden"
 CASES = sorted(path.parent.name for path in GOLDEN.glob("*/inventory.yaml"))

@@ -15,7 +15,7 @@ from mesosctl.runtime.coordination.detection import read_leader
 from mesosctl.runtime.coordination.session import REPEAT_SECONDS, NoNodeError, RepeatFilter, ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import encode
-from tests.waiting import eventually_async
+from tests.helpers.waiting import eventually_async
 
 
 def test_the_same_words_come_once_a_minute() -> None:

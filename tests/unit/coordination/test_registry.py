@@ -13,7 +13,7 @@ from mesosctl.runtime.coordination import registry
 from mesosctl.runtime.coordination.registry import MAX_VALUE_BYTES, Changes, FileStorage, MemoryStorage
 from mesosctl.runtime.master.actions import Action, Persist
 from mesosctl.runtime.master.registrar import MAX_NAME_BYTES, RecordKind, Registrar
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 
 class Weight(msgspec.Struct, frozen=True):

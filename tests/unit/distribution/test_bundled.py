@@ -21,7 +21,7 @@ from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.python import choose_python, platform_of
-from tests.unit.imports import SHARED, imports_of
+from tests.helpers.repository.imports import SHARED, imports_of
 
 PACKAGE = Path(mesosctl.__file__).parent
 HERE = Platform(

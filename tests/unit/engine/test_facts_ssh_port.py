@@ -8,7 +8,7 @@ from importlib.resources import files
 
 import pytest
 
-from tests.needs import LINUX
+from tests.helpers.tiers.needs import LINUX
 
 CONNECTION = "192.0.2.9 50000 10.0.0.2 2222"
 

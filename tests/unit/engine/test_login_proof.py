@@ -15,7 +15,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Packages
 from mesosctl.transport import Completed, TransportError
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 PYTHON = Packages(names=("python3.11",), manager="dnf")
 OPENSSL = PackageFacts(upgraded=("openssl-libs",))

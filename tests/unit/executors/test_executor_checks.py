@@ -16,7 +16,7 @@ from mesosctl.runtime.protocol.basics import AgentID, Label, Labels, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, NetworkInfo
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCheck, TaskInfo
 from mesosctl.runtime.task_labels import CHECK_REPORTS_EARLY, CHECK_STARTS_EARLY
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 COMMAND = CommandInfo(value="true")
 HANGS = object()

@@ -21,8 +21,8 @@ from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Kil
 from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import CheckInfo, ExecutorInfo, HealthCheck, TaskInfo, TaskStatus
-from tests.clock import SimulatedClock
-from tests.unit.fake_server import play, served
+from tests.helpers.clock import SimulatedClock
+from tests.helpers.runtime.fake_server import play, served
 
 OWN = ContainerID("own")
 BY_TERM, BY_KILL = int(signal.SIGTERM), int(signal.SIGKILL)

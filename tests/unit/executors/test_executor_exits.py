@@ -17,7 +17,7 @@ from mesosctl.runtime.executor.warm_up import run_one_executor
 from mesosctl.runtime.process.exits import watch_exit
 from mesosctl.runtime.process.processes import start_time
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.processes import kill
+from tests.helpers.processes import kill
 
 
 @pytest.fixture(autouse=True, params=["pidfd", "no function", "ENOSYS", "EPERM", "ENOSYS and no threads"])

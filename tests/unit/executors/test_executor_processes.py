@@ -10,8 +10,8 @@ import pytest
 
 from mesosctl.runtime.process import processes
 from mesosctl.runtime.process.processes import find_descendants, find_members, kill_all, kill_tree
-from tests.processes import kill
-from tests.waiting import eventually
+from tests.helpers.processes import kill
+from tests.helpers.waiting import eventually
 
 
 def test_children_are_found_on_a_kernel_that_does_not_list_them(tmp_path, monkeypatch) -> None:

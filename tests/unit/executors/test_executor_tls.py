@@ -24,7 +24,7 @@ from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo
 from mesosctl.runtime.tls import CA_FILE, PREFIX, load_server_tls
 from mesosctl.runtime.tls_choice import TlsChoice
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 
 DOCKER = ContainerInfo(type=ContainerInfo.Type.DOCKER)
 AGENT = AgentAddress("127.0.0.1", 1, "a", "localhost", None, "/now")

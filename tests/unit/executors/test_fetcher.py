@@ -22,7 +22,7 @@ import pytest
 from mesosctl.runtime.fetcher.archives import is_archive
 from mesosctl.runtime.fetcher.plan import FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.program import fetch
-from tests.proxies import certificate
+from tests.helpers.sites.proxies import certificate
 from tests.unit.executors.archives import tar
 
 

@@ -26,10 +26,10 @@ from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
 from mesosctl.runtime.server_address import ServerAddress
+from tests.helpers.recordings.native_driver import NativeDriver, native_driver, recorded
+from tests.helpers.runtime.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, Bench, task
+from tests.helpers.waiting import eventually_async
 from tests.unit.agent.restarts import Disk
-from tests.unit.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, Bench, task
-from tests.unit.native_driver import NativeDriver, native_driver, recorded
-from tests.waiting import eventually_async
 
 AGENT = "slave(1)"
 

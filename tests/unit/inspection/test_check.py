@@ -32,7 +32,7 @@ from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection.check import CHECKS, get_check_id, repair
 from mesosctl.inspection.check.all_checks import run_all_checks, run_fault_checks
 from mesosctl.inspection.check.host import parse_java_release
-from mesosctl.inspection.doctor import causes as doctor
+from mesosctl.inspection.doctor import causes
 from mesosctl.model import (
     Authentication,
     Cluster,
@@ -125,7 +125,7 @@ def test_package_sources_are_reported_as_untested_on_every_host_after_a_refused_
 def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
     whole = {host.name: GOOD for host in HOSTS}
     fewer = {name: mark_not_gathered(GOOD, Extra.PREREQUISITES, Extra.SOURCES) for name in whole}
-    of_doctor = doctor.CHECK_TITLES.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
+    of_doctor = causes.CHECK_TITLES.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
     assert set(run_fault_checks(cluster(), fewer, {})) == {
         finding for finding in run_all_checks(cluster(), whole, {}) if finding.id in of_doctor
     }

@@ -19,7 +19,7 @@ from mesosctl.shared.marathon_model.answers.residents import Resident, ResidentL
 from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.status import HostStatus
-from tests.advice import commands_in, parse
+from tests.helpers.repository.advice import commands_in, parse
 
 HOSTS = (
     Host(name="srv", address="192.0.2.1", roles=frozenset({Role.MASTER, Role.MARATHON})),

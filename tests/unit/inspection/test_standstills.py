@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.tasks.marathon import component
 from mesosctl.tasks.status import HostStatus
-from tests.unit.marathon_api import api_test, serving
+from tests.helpers.runtime.marathon_api import api_test, serving
 
 HOST = Host(name="m1", address="192.0.2.1", roles=frozenset({Role.MARATHON}))
 CLUSTER = Cluster(name="c", hosts=(HOST,), path=Path("inventory.yaml"), state_dir=Path("state"))

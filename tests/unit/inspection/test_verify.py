@@ -27,8 +27,8 @@ from mesosctl.verify.host_specs import select_hosts
 from mesosctl.verify.process_pool import ProcessPool
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, VerifyResult
 from mesosctl.verify.run import Selection, run
-from tests import processes
-from tests.waiting import eventually
+from tests.helpers import processes
+from tests.helpers.waiting import eventually
 
 MASTERS = tuple(
     Host(name=name, address="192.0.2.1", roles=frozenset({Role.ZOOKEEPER, Role.MASTER}), zookeeper_id=number)

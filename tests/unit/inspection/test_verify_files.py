@@ -13,7 +13,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Packages, Service
 from mesosctl.verify.managed_files import FileComparison, compare_managed_files
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 INVENTORY = """\
 name: demo

@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support import polling
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 NODE = Host(name="h1", address="192.0.2.1", roles=frozenset({Role.MONITORING}))
 TARGET = {"labels": {"host": "h1", "job": "node"}, "health": "up"}

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 PASSWORD = "Zq7XvK2wJ9pLm4RtY8bNc3HdF6gSx5Ue"
 INVENTORY = """\

@@ -8,7 +8,7 @@ import pytest
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 INVENTORY = """\
 name: demo

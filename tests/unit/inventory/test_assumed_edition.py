@@ -8,7 +8,7 @@ import pytest
 from mesosctl.inventory.editions import LATEST, assume_first_bootstrap
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
-from tests import forked
+from tests.helpers import forked
 
 UNNAMED = "masters: [192.0.2.1]\nagents: [192.0.2.2]\n"
 LISTS = f"name: shop\n{UNNAMED}"

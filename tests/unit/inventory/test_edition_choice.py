@@ -11,7 +11,7 @@ from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model.record import format_record, parse_record
 from mesosctl.tasks.record import edition
-from tests.unit.team import CONF, Team, inventory
+from tests.helpers.toolkit.team import CONF, Team, inventory
 
 OPEN = f"{inventory(servers=('s1',))}secure: false\n"
 

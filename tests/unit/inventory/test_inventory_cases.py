@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.inventory.load import read
-from tests.unit.expected_files import assert_same
+from tests.helpers.recordings.expected_files import assert_same
 
 CASES = Path(__file__).parents[1] / "cases" / "inventory"
 NAMES = sorted(path.stem for path in CASES.glob("*.yaml"))

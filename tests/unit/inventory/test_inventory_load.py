@@ -15,7 +15,7 @@ from mesosctl.model.state import ClusterState, state_home
 from mesosctl.problems import Severity
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.references import list_secret_texts
-from tests.calls import calls
+from tests.helpers.calls import calls
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGWpZ8lVAq6Rv+xgLaDqf2ZPlKcrYwwFLWxkNQ3ZJ8oL"
 OTHER_KEY = KEY[:-4] + "AAAA"

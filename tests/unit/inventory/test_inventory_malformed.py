@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Role
 from mesosctl.problems import Severity
-from tests.unit.inventory_reference import every_key
+from tests.helpers.repository.inventory_reference import every_key
 
 MANY = settings(max_examples=400, deadline=None, suppress_health_check=list(HealthCheck))
 SECRET = "hunter2SESAME"

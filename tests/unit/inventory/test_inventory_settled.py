@@ -18,7 +18,7 @@ from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks import identity
 from mesosctl.tasks.zookeeper.ids import assign_zookeeper_ids
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 FILE = Path("inventory.yaml")
 LISTS = "# our cluster\nmasters: [192.0.2.11, 192.0.2.12, 192.0.2.13]\nslaves: [192.0.2.21, 192.0.2.22]\n"

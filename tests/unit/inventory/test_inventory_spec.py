@@ -24,8 +24,8 @@ from mesosctl.settings.fields import REQUIRED, collect_keys
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.section import Overrides, Section, Variants
 from mesosctl.settings.yaml_parser import parse_yaml
-from tests.unit.expected_files import assert_same
-from tests.unit.inventory_reference import every_key, reference
+from tests.helpers.recordings.expected_files import assert_same
+from tests.helpers.repository.inventory_reference import every_key, reference
 
 ROOT = Path(__file__).parents[3]
 EXAMPLE = ROOT / "inventory.example.yaml"

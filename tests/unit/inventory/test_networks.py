@@ -24,7 +24,7 @@ from mesosctl.runtime.http.local_peers import find_local_peer
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.docker import bridge, first_start
 from mesosctl.transport.configuration.endpoint import Endpoints
-from tests import needs
+from tests.helpers.tiers import needs
 
 
 def route(destination: str, device: str, *, via_gateway: bool = False) -> str:

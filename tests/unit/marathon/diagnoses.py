@@ -6,7 +6,7 @@ from typing import Any
 
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 APP: dict[str, Any] = {"id": "a", "cmd": "x", "cpus": 1, "mem": 10, "backoffSeconds": 12, "backoffFactor": 1}
 CHECK = {"protocol": "HTTP", "gracePeriodSeconds": 0, "intervalSeconds": 5, "timeoutSeconds": 1}

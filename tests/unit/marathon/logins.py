@@ -11,7 +11,7 @@ from typing import Any, cast
 import pytest
 
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
-from tests.unit.marathon_api import Answer, Api, serving
+from tests.helpers.runtime.marathon_api import Answer, Api, serving
 
 KINDS = ("admin", "deploy", "read", "metrics", "framework", "agent", "ingress", "names")
 SECRET = "hunter2"

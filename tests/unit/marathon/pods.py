@@ -9,7 +9,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.shared.marathon_model import parse_pod, put
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 FRAMEWORK = "framework-1"
 

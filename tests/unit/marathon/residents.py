@@ -12,7 +12,7 @@ from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo
-from tests.unit.marathon_core import World, offer
+from tests.helpers.runtime.marathon_core import World, offer
 
 OPTIONS = Options(role="store", principal="marathon")
 FRAMEWORK = "framework-1"

@@ -9,7 +9,7 @@ import msgspec
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, route_key
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 SHOP = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "shop.example"}
 

@@ -23,7 +23,7 @@ from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model import Group
-from tests.unit.marathon_core import START, FakeEffects, World
+from tests.helpers.runtime.marathon_core import START, FakeEffects, World
 
 HOSTS = ("a1", "a2", "a3")
 APPS = ("one", "two", "g/three")

@@ -12,7 +12,7 @@ from mesosctl.runtime.marathon.core.effects import (
     RootChanged,
 )
 from mesosctl.runtime.marathon.core.structs import Snapshot
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 SLEEP: dict[str, Any] = {"id": "sleep", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}
 

@@ -15,9 +15,9 @@ from mesosctl.shared.marathon_model.apache_mesos import DIFFERENCES, Effect
 from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
 from mesosctl.shared.marathon_model.preview import preview_change
-from tests.unit.expected_files import assert_same
+from tests.helpers.recordings.expected_files import assert_same
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.diagnoses import crash, launch
-from tests.unit.marathon_core import World
 
 PAGE = Path(__file__).parents[3] / "docs/reference/apache-differences.md"
 DOCKER = {"type": "DOCKER", "docker": {"image": "db"}}

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 APP: dict[str, Any] = {"id": "/web", "cmd": "x", "cpus": 0.1, "mem": 10, "portDefinitions": []}
 CHOSEN = APP | {"backoffSeconds": 2, "backoffFactor": 3, "maxLaunchDelaySeconds": 200}

@@ -8,8 +8,8 @@ from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model.answers.balancers import BalancerKind, Confirmation
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.served_apps import SHOP, web
-from tests.unit.marathon_core import World
 
 VIP = [{"port": 10001, "labels": {"VIP_0": "/web:80"}}]
 ONE_BY_ONE = {"instances": 4, "upgradeStrategy": {"minimumHealthCapacity": 1, "maximumOverCapacity": 0}}

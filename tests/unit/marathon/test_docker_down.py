@@ -6,7 +6,7 @@ from mesosctl.runtime import docker_down
 from mesosctl.runtime.marathon.core.offer_matching import agent_of
 from mesosctl.runtime.protocol.basics import Labels
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from tests.unit.marathon_core import World, offer
+from tests.helpers.runtime.marathon_core import World, offer
 
 DOWN = {"mesosctl.docker": "down"}
 COMMAND = {"id": "command", "cmd": "x", "cpus": 1, "mem": 10, "portDefinitions": []}

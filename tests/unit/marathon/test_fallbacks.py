@@ -16,8 +16,8 @@ from mesosctl.runtime.protocol.basics import URL, Address, AgentID
 from mesosctl.runtime.protocol.containers import ContainerStatus, NetworkInfo
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model.ingress import Upstream
+from tests.helpers.runtime.marathon_core import World, offer
 from tests.unit.marathon import pods
-from tests.unit.marathon_core import World, offer
 
 CHECK = {"path": "/", "intervalSeconds": 5, "maxConsecutiveFailures": 3}
 APP = {"id": "web", "cmd": "serve", "cpus": 1, "mem": 32, "healthChecks": [CHECK]}

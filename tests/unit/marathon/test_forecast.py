@@ -16,7 +16,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.master import Response
 from mesosctl.runtime.resources import Resources
 from mesosctl.shared.marathon_model import Setup, update_app
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 VOLUME = {"container": {"volumes": [{"containerPath": "data", "persistent": {"size": 8}}]}}
 

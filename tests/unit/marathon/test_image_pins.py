@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.core.image_pins import MAX_PINS
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 OPTIONS = Options(role="store", principal="marathon", pull_latest=True)
 VOLUME = {"containerPath": "/db", "mode": "RW", "persistent": {"size": 8}}

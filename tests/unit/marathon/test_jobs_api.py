@@ -18,11 +18,11 @@ from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import Setup, ValidationError
 from mesosctl.shared.marathon_model.job import make_job_app
 from mesosctl.shared.marathon_model.job_admission import admit_job
-from tests.unit import app_server
+from tests.helpers.runtime import app_server
+from tests.helpers.runtime.marathon_api import Api, api_test, serving
 from tests.unit.cli.command_line import run as cli
 from tests.unit.marathon.logins import SECRET, Run, ask, flags, run
 from tests.unit.marathon.samples import NIGHTLY, job
-from tests.unit.marathon_api import Api, api_test, serving
 
 __all__ = ["flags", "run"]  # fixtures
 

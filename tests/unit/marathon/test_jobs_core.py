@@ -25,7 +25,7 @@ from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import Setup
 from mesosctl.shared.marathon_model.job import JobSchedule
 from mesosctl.shared.marathon_model.job_admission import admit_job
-from tests.unit.marathon_core import FakeEffects, World
+from tests.helpers.runtime.marathon_core import FakeEffects, World
 
 NOON = datetime(2030, 1, 1, 12, tzinfo=UTC).timestamp()
 YEAR = 365 * 86400

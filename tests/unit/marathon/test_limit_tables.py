@@ -22,10 +22,10 @@ from mesosctl.shared.marathon_model.field_table import LIMIT_TABLES, MARATHON_LI
 from mesosctl.shared.marathon_model.job import JobSpec
 from mesosctl.shared.marathon_model.validation_limits import find_excess
 from mesosctl.shared.master_limits import MASTER_LIMITS
-from tests import at_limits
-from tests.calls import calls
-from tests.unit.expected_files import assert_same
-from tests.unit.marathon_api import Api, api_test, serving
+from tests.helpers import at_limits
+from tests.helpers.calls import calls
+from tests.helpers.recordings.expected_files import assert_same
+from tests.helpers.runtime.marathon_api import Api, api_test, serving
 
 DEFAULTS = {limit.name: limit.default for limit in MARATHON_LIMITS}
 STORED_FORMS = {"app": App, "pod": Pod, "job": JobSpec}

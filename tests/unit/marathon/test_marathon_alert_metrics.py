@@ -19,11 +19,11 @@ from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import Setup
 from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec
 from mesosctl.shared.marathon_model.job_admission import admit_job
+from tests.helpers.runtime.marathon_api import Api, api_test
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.diagnoses import APP, crash, crash_loop, diagnosis, launch
 from tests.unit.marathon.samples import NIGHTLY, job
 from tests.unit.marathon.served_apps import SHOP, Cluster
-from tests.unit.marathon_api import Api, api_test
-from tests.unit.marathon_core import World
 
 NOW = 10_000.0
 

@@ -13,7 +13,7 @@ from aiohttp.test_utils import TestServer
 from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.selectors import parse_selector
 from mesosctl.shared.marathon_model import App, app_json, group_json
-from tests.unit.marathon_api import Api, api_test, serving
+from tests.helpers.runtime.marathon_api import Api, api_test, serving
 
 APP = {"id": "/a", "cmd": "sleep 1", "labels": {"tier": "front"}}
 

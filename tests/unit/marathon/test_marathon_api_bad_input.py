@@ -16,8 +16,8 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from tests.helpers.runtime.marathon_api import Api, api_test, serving
 from tests.unit.marathon.samples import CHANGES
-from tests.unit.marathon_api import Api, api_test, serving
 
 Json = dict[str, Any]
 Check = Callable[[Callable[[Api], Awaitable[None]]], None]

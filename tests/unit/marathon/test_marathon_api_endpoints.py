@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_api import Answer, Api, api_test, serving
-from tests.waiting import eventually_async
+from tests.helpers.runtime.marathon_api import Answer, Api, api_test, serving
+from tests.helpers.waiting import eventually_async
 
 RUNS = {"id": "/g/runs", "cmd": "sleep 1", "cpus": 0.1, "labels": {"Tier": "front"}}
 WAITS = {"id": "/waits", "cmd": "Sleep 2", "cpus": 1000}

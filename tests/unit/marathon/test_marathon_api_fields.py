@@ -6,7 +6,7 @@ from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade.new_fields import find_affected_apps
 from mesosctl.runtime.protocol.tasks import UNLIMITED
 from mesosctl.shared.marathon_model import app_json, parse_app, parse_pod, pod_json, put
-from tests.unit.marathon_api import Api, api_test
+from tests.helpers.runtime.marathon_api import Api, api_test
 
 APP = {"id": "/a", "cmd": "x", "cpus": 0.1, "mem": 32}
 CONTAINER = {"name": "c", "exec": {"command": {"shell": "x"}}, "resources": {"cpus": 0.1, "mem": 32}}

@@ -13,7 +13,7 @@ import pytest
 from mesosctl.runtime.coordination.registry import MemoryStorage
 from mesosctl.runtime.marathon.store.backup import read_backup, write_backup
 from mesosctl.runtime.marathon.store.writer import Writer
-from tests.unit.marathon_api import Api, serving
+from tests.helpers.runtime.marathon_api import Api, serving
 
 
 def app(id: str) -> dict[str, object]:

@@ -20,11 +20,11 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model import Group, Setup, ValidationError, parse_app, put, stamp_versions
 from mesosctl.shared.marathon_model.job_admission import admit_job
-from tests import at_limits
-from tests.at_limits import APP
-from tests.calls import calls
-from tests.unit.marathon_api import serving
-from tests.unit.marathon_core import World
+from tests.helpers import at_limits
+from tests.helpers.at_limits import APP
+from tests.helpers.calls import calls
+from tests.helpers.runtime.marathon_api import serving
+from tests.helpers.runtime.marathon_core import World
 
 OTHER = {**APP, "id": "/other"}
 

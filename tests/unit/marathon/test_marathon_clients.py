@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.unit.marathon_api import Api, api_test
+from tests.helpers.runtime.marathon_api import Api, api_test
 
 APP = {"id": "/g/a", "cmd": "sleep 1", "cpus": 0.1}
 

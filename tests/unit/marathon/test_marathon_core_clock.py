@@ -9,7 +9,7 @@ import pytest
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.basics import TimeInfo
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 SLEEP: dict[str, Any] = {"id": "sleep", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}
 CHECK = {

@@ -8,7 +8,7 @@ import pytest
 from mesosctl.runtime.marathon.core.offer_matching import agent_of, meets_constraints
 from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.shared.marathon_model import Constraint, allows
-from tests.unit.marathon_core import offer
+from tests.helpers.runtime.marathon_core import offer
 
 A1 = agent_of(offer("a1", attributes={"rack": "r1"}, domain=("eu", "z1")))
 A2 = agent_of(offer("a2", attributes={"rack": "r1"}, domain=("eu", "z2")))

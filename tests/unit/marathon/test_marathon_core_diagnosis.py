@@ -16,11 +16,11 @@ from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import format_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, find_release_failure
+from tests.helpers.runtime.marathon_api import Api, api_test
+from tests.helpers.runtime.marathon_core import World, offer
 from tests.unit.marathon import pods
 from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, diagnosis, launch, told
 from tests.unit.marathon.residents import Site, database
-from tests.unit.marathon_api import Api, api_test
-from tests.unit.marathon_core import World, offer
 
 
 def test_an_app_without_trouble_has_no_cause() -> None:

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.successors import SLEEP, successor
-from tests.unit.marathon_core import World
 
 
 def test_a_new_leader_asks_how_the_old_ones_are_before_it_kills_any() -> None:

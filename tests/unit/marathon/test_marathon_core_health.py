@@ -10,7 +10,7 @@ from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.containers import NetworkInfo
 from mesosctl.runtime.protocol.tasks import ContainerStatus, TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 HTTP = {
     "protocol": "HTTP",

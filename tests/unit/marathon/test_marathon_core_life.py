@@ -22,7 +22,7 @@ from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import Setup
 from mesosctl.shared.marathon_model.job_admission import admit_job
-from tests.unit.marathon_core import World, offer
+from tests.helpers.runtime.marathon_core import World, offer
 
 NGINX = json.loads("""{
   "id":"nginx", "cpus":0.1, "mem":10, "instances": 1,

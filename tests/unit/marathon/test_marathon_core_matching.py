@@ -15,7 +15,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Form, Resources
 from mesosctl.shared.marathon_model import parse_app
-from tests.unit.marathon_core import offer
+from tests.helpers.runtime.marathon_core import offer
 
 NOW = 1000.0
 APP: dict[str, Any] = {"id": "a", "cmd": "x", "cpus": 1, "mem": 100}

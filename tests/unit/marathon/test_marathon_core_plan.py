@@ -16,7 +16,7 @@ from mesosctl.shared.marathon_model import (
     parse_group,
     stamp_versions,
 )
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 V1, V2 = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
 

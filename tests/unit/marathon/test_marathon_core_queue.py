@@ -12,7 +12,7 @@ from mesosctl.runtime.marathon.core.offer_matching import agent_of
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.shared.marathon_model import App, Constraint
-from tests.unit.marathon_core import World, offer
+from tests.helpers.runtime.marathon_core import World, offer
 
 APP: dict[str, Any] = {"cmd": "x", "cpus": 1, "mem": 10, "portDefinitions": []}
 

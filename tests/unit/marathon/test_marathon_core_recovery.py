@@ -11,8 +11,8 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import TaskID, TimeInfo
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.successors import SLEEP, successor
-from tests.unit.marathon_core import World
 
 _Reason = TaskStatus.Reason
 

@@ -21,7 +21,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.offers import Filters, Offer
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Form, Resources
-from tests.unit.marathon_core import FakeEffects, World, offer
+from tests.helpers.runtime.marathon_core import FakeEffects, World, offer
 
 APP: dict[str, Any] = {"cmd": "x", "cpus": 1, "mem": 10, "portDefinitions": []}
 TOO_BIG = {**APP, "id": "big", "cpus": 5000}

@@ -1,7 +1,7 @@
 """What Marathon launches while it undoes a deployment."""
 
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 
 def release(world, instances):

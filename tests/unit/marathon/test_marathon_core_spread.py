@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_core import World, offer
+from tests.helpers.runtime.marathon_core import World, offer
 
 APP: dict[str, Any] = {"id": "/web", "cmd": "x", "cpus": 1, "mem": 10, "portDefinitions": [], "instances": 2}
 ONE_AT_A_TIME = {"minimumHealthCapacity": 1, "maximumOverCapacity": 0}

@@ -14,7 +14,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.shared.marathon_model import parse_app
-from tests.unit.marathon_core import offer
+from tests.helpers.runtime.marathon_core import offer
 
 BRIDGE = {"networks": [{"mode": "container/bridge"}]}
 

@@ -12,7 +12,7 @@ from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, 
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import App, AppVersionInfo, UpgradeStrategy
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 OLD, NEW = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
 WEB: dict[str, Any] = {"id": "web", "cmd": "v1", "cpus": 0.1, "mem": 32, "instances": 4}

@@ -11,7 +11,7 @@ from mesosctl.inspection.apps.download_watch import DownloadWatch
 from mesosctl.runtime.download_reports import DownloadReport
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 
 def launch(options: Options) -> tuple[World, str]:

@@ -8,7 +8,7 @@ from mesosctl.runtime.marathon.core.effects import LastFailureChanged
 from mesosctl.runtime.marathon.core.structs import MAX_MESSAGE_CHARACTERS
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 CHECK = {"protocol": "HTTP", "path": "/", "portIndex": 0, "maxConsecutiveFailures": 1, "gracePeriodSeconds": 0}
 

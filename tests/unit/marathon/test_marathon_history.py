@@ -12,10 +12,10 @@ from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import Group
+from tests.helpers.runtime.marathon_api import Api, api_test
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon import pods
 from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, launch, told
-from tests.unit.marathon_api import Api, api_test
-from tests.unit.marathon_core import World
 
 
 def changes(world: World) -> list[str]:

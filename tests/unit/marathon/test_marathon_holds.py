@@ -13,8 +13,8 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import CHECK_STARTS_EARLY, label_value
 from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident
+from tests.helpers.runtime.marathon_api import Api, api_test
 from tests.unit.marathon.residents import Site, database, deployed, next_leader, running, volume_of
-from tests.unit.marathon_api import Api, api_test
 
 EXPORT = Hold("volume export", 60)
 

@@ -15,9 +15,9 @@ from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES
 from mesosctl.shared.marathon_model import admission, validate_app
-from tests.calls import calls
+from tests.helpers.calls import calls
+from tests.helpers.runtime.marathon_api import Api, api_test, serving
 from tests.unit.marathon.samples import CHANGES
-from tests.unit.marathon_api import Api, api_test, serving
 
 JSON = "application/json"
 

@@ -24,8 +24,8 @@ from mesosctl.shared.marathon_model import (
     validate_group,
     validate_pod,
 )
+from tests.helpers.runtime.marathon_api import Api, api_test
 from tests.unit.marathon.pods import FRAMEWORK, Site, container, shop
-from tests.unit.marathon_api import Api, api_test
 
 
 def deployed(instances: int = 1, **fields: Any) -> Site:

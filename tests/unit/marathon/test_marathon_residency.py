@@ -13,8 +13,8 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.shared.marathon_model import ValidationError
+from tests.helpers.runtime.marathon_core import World, offer
 from tests.unit.marathon.residents import FRAMEWORK, Site, _Type, database, deployed, running, volume_of
-from tests.unit.marathon_core import World, offer
 
 
 def test_the_first_task_comes_with_its_reservation_and_volume() -> None:

@@ -17,8 +17,8 @@ from aiohttp import web
 from mesosctl.runtime.marathon.api import paths, rights, unprivileged
 from mesosctl.runtime.marathon.api.server import create_application
 from mesosctl.shared.marathon_model import App, parse_app, parse_pod
+from tests.helpers.runtime.marathon_api import Api, serving
 from tests.unit.marathon.logins import CONFINED, KINDS, SECRET, VOLUME, Run, app, ask, docker, flags, header, pod, run
-from tests.unit.marathon_api import Api, serving
 
 __all__ = ["flags", "run"]  # fixtures
 

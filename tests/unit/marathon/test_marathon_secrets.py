@@ -15,7 +15,7 @@ from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore, Un
 from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, admit, parse_app, parse_pod
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 KEY, OTHER_KEY = b"k" * 32, b"o" * 32
 NAME = "shop/db-password"

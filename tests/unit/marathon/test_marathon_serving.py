@@ -11,8 +11,8 @@ from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE
 from mesosctl.shared.marathon_model.answers.serving import RouteFault
 from mesosctl.shared.marathon_model.answers.task_output import strip_executor_lines
+from tests.helpers.runtime.marathon_api import Api, api_test
 from tests.unit.marathon.served_apps import SHOP, Cluster, web
-from tests.unit.marathon_api import Api, api_test
 
 AT_PORT = {"HAPROXY_GROUP": "external"}
 BUSY = RouteFault(reason="port-in-use", message="port 10001 is in use by nginx (pid 7)", port=10001)

@@ -31,7 +31,7 @@ from mesosctl.runtime.marathon.store.records import encode_value
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model import App, Group, put, remove
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 TINY: dict[str, Any] = {"cmd": "sleep 1", "cpus": 0.01, "mem": 1}
 

@@ -19,7 +19,7 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import CHECK_HOST, KILLED_AFTER, label_value
 from mesosctl.shared.marathon_model.validation import check_host_violations
 from mesosctl.support.snippets import is_snippet_line
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 OPTIONS = Options(role="store", principal="marathon")
 INSPECTED = json.dumps([{"Config": {"Hostname": "81d4e09f04c4", "Volumes": {"/var/lib/mq/": {}}}}]).encode()

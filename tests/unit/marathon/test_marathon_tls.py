@@ -19,7 +19,7 @@ from cryptography.x509.oid import NameOID
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.marathon.tls import client_context, load_marathon_tls, server_context
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 
 Pair = tuple[ec.EllipticCurvePrivateKey, x509.Certificate]
 

@@ -7,7 +7,7 @@ import pytest
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS
 from mesosctl.shared.marathon_model.answers.release import find_release_failure
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 REFUSED = ProbeResult(connected=False, refused=True)
 SILENT = ProbeResult(connected=False)

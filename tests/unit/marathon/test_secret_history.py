@@ -12,7 +12,7 @@ from mesosctl.definitions.secret_values import read_value, validate_secret_name
 from mesosctl.errors import UsageError
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretLaunch, SecretStore, SecretUsers, classify_users
 from mesosctl.runtime.marathon.store import records
-from tests.unit.marathon_api import serving
+from tests.helpers.runtime.marathon_api import serving
 
 NAME = "shop/app.ini"
 

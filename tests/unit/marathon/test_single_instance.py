@@ -11,9 +11,9 @@ import pytest
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE, UnreachableStrategy, app_json, parse_app, update_app
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Verdict
+from tests.helpers.runtime.marathon_api import Api, serving
+from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.diagnoses import launch, told
-from tests.unit.marathon_api import Api, serving
-from tests.unit.marathon_core import World
 
 PLAIN = {"id": "/single", "cmd": "serve", "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}
 SINGLE = PLAIN | {"labels": {SINGLE_INSTANCE: "true"}}

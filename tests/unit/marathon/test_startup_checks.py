@@ -14,7 +14,7 @@ from mesosctl.runtime.marathon.store.records import StoredDeployment, decode_val
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import ValidationError, put, update_app
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, StartupCheck, find_release_failure
-from tests.unit.marathon_core import World
+from tests.helpers.runtime.marathon_core import World
 
 OPEN = ProbeResult(connected=True)
 REFUSED = ProbeResult(connected=False, refused=True)

@@ -25,9 +25,9 @@ from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.edits import split_into_requests
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.preview import preview_change
+from tests.helpers.runtime.marathon_api import Api, serving
 from tests.unit.marathon.logins import Run, app, ask, flags, pod, run
 from tests.unit.marathon.previews import LABELS, SERVICES, Json, previewed, web
-from tests.unit.marathon_api import Api, serving
 
 __all__ = ["flags", "run"]  # fixtures
 

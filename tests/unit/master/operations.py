@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.runtime.protocol.offers import Offer
-from tests.unit.master_cluster import AGENT, Cluster
+from tests.helpers.runtime.master_cluster import AGENT, Cluster
 
 DYNAMIC = {"type": "DYNAMIC", "role": "eng", "principal": "ops"}
 

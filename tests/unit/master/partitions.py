@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.unit.master_cluster import AGENT, Cluster
+from tests.helpers.runtime.master_cluster import AGENT, Cluster
 
 PARTITION_SECONDS = 76
 

@@ -13,8 +13,8 @@ from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.protocol.tasks import TaskStatus
-from tests.unit.master_cluster import FRAMEWORK, Cluster
-from tests.unit.mesos_golden import exchanges
+from tests.helpers.recordings.mesos_golden import exchanges
+from tests.helpers.runtime.master_cluster import FRAMEWORK, Cluster
 
 Event = dict[str, Any]
 PASSED_OVER = {"OFFERS", "RESCIND", "HEARTBEAT", "SUBSCRIBED"}

@@ -11,8 +11,8 @@ from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources, ResourcesError
-from tests.unit.allocation import Small, domain, framework_info, scalars, sum_allocated
-from tests.unit.reservations import push_reservation
+from tests.helpers.runtime.allocation import Small, domain, framework_info, scalars, sum_allocated
+from tests.helpers.runtime.reservations import push_reservation
 
 ALL = "cpus:4;mem:4096"
 HOST = AgentInfo(hostname="a.example")

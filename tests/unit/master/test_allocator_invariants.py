@@ -13,8 +13,8 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources
-from tests.unit.allocation import Small, framework_info, sum_allocated
-from tests.unit.reservations import push_reservation
+from tests.helpers.runtime.allocation import Small, framework_info, sum_allocated
+from tests.helpers.runtime.reservations import push_reservation
 
 FRAMEWORKS = ["f1", "f2", "f3"]
 AGENTS = ["a1", "a2", "a3"]

@@ -20,7 +20,7 @@ from mesosctl.runtime.framework.backoff import Backoff
 from mesosctl.runtime.protocol.basics import Address, AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.recordio import frame
-from tests.unit.fake_server import play, served
+from tests.helpers.runtime.fake_server import play, served
 from tests.unit.protocol.played_master import INFO, SUBSCRIBED, PlayedMaster, serving
 
 

@@ -21,7 +21,7 @@ from mesosctl.runtime.master.program import build_master_options
 from mesosctl.runtime.master.registrar import commit
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 AGENTS = 100
 SCALE = 100

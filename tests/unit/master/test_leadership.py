@@ -22,7 +22,7 @@ from mesosctl.runtime.master.leadership import Leadership
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.resources import Resources
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 from tests.unit.master.web import OWN
 
 OTHER = MasterInfo(id="other", ip=33554559, port=5051, hostname="two")

@@ -14,7 +14,7 @@ from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID, RateLimit, RateLimits
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running, task
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running, task
 
 
 @pytest.fixture

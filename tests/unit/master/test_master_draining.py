@@ -11,7 +11,7 @@ from mesosctl.runtime.master.draining import Draining
 from mesosctl.runtime.protocol.basics import DurationInfo
 from mesosctl.runtime.protocol.cluster import DrainState
 from mesosctl.runtime.protocol.errors import Refusal
-from tests.unit.master_cluster import AGENT, FRAMEWORK, OLD_INFO, Cluster, running
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, OLD_INFO, Cluster, running
 
 
 @pytest.fixture

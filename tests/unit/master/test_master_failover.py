@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.tasks import ExecutorInfo
 from mesosctl.runtime.resources import Resources
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, running
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, running
 
 
 @pytest.fixture

@@ -25,9 +25,9 @@ from mesosctl.runtime.master.rate_limits import Throttle
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.server_address import ServerAddress
-from tests.clock import SimulatedClock
-from tests.unit.allocation import domain
-from tests.unit.master_cluster import FRAMEWORK, Cluster
+from tests.helpers.clock import SimulatedClock
+from tests.helpers.runtime.allocation import domain
+from tests.helpers.runtime.master_cluster import FRAMEWORK, Cluster
 
 
 def flags(*given: str) -> MasterFlags:

@@ -20,10 +20,10 @@ from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.resources import Resources
+from tests.helpers.recordings.mesos_golden import Exchange, exchanges
+from tests.helpers.runtime.master_cluster import FRAMEWORK, INFO, MASTER, RESOURCES
+from tests.helpers.waiting import eventually_async
 from tests.unit.master.web import Running, body_of, run
-from tests.unit.master_cluster import FRAMEWORK, INFO, MASTER, RESOURCES
-from tests.unit.mesos_golden import Exchange, exchanges
-from tests.waiting import eventually_async
 
 RECORDED_STREAM = "0d3724ce-0cb3-49d0-ad2f-ae76e5d376d0"
 Errors = [each for each in exchanges() if each.name.startswith("scheduler-errors/")]

@@ -15,7 +15,7 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import WeightInfo
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.shared.limits import LimitUnit, ServerLimits
-from tests.unit.master_cluster import Cluster
+from tests.helpers.runtime.master_cluster import Cluster
 
 TASK = {"name": "t", "task_id": {"value": "t"}, "agent_id": {"value": "a"}}
 

@@ -12,7 +12,7 @@ from mesosctl.runtime.master.operator.messages import build_framework_message
 from mesosctl.runtime.protocol.basics import MachineID
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.maintenance import Schedule
-from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, Cluster
 
 HERE = {"hostname": "localhost", "ip": "127.0.0.1"}
 ELSEWHERE = {"hostname": "maint.example", "ip": "10.0.0.9"}

@@ -11,7 +11,7 @@ from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import Value
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, Cluster
 
 
 def metrics(cluster: Cluster) -> dict[str, float]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.runtime.master.allocator import AllocatorOptions
-from tests.unit.master_cluster import AGENT, FRAMEWORK, MASTER, OLD_INFO, Cluster
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, MASTER, OLD_INFO, Cluster
 
 INTERVAL = 10.0
 SOON = 0.1

@@ -12,7 +12,7 @@ from mesosctl.runtime.master.views.roles import make_roles_view
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.quota import QuotaConfig, QuotaRequest
 from mesosctl.runtime.protocol.resources import WeightInfo
-from tests.unit.master_cluster import FRAMEWORK, Cluster
+from tests.helpers.runtime.master_cluster import FRAMEWORK, Cluster
 
 
 @pytest.fixture

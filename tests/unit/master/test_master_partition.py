@@ -1,6 +1,6 @@
 """Agents and schedulers that cannot be reached for a while, and what becomes of their tasks.
 
-The situations are those of Apache Mesos' own tests of partitions (see tests/mesos-tests.d).
+The situations are those of Apache Mesos' own tests of partitions (see tests/data/mesos-tests.d).
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running
 from tests.unit.master.partitions import PARTITION_SECONDS, acknowledge, launched, partitioned
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running
 
 KINDS = pytest.mark.parametrize("info", [INFO, OLD_INFO], ids=["partition aware", "not aware"])
 

@@ -15,8 +15,8 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.basics import FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running
 from tests.unit.master.partitions import acknowledge, launched, partitioned
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running
 
 STATES = ["TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"]
 

@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol.basics import FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, running
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, running
 
 OTHER = f"{AGENT[:-1]}1"
 

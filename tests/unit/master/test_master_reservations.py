@@ -11,9 +11,9 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.master.views.agents import make_full_agent_view
 from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.errors import Refusal
-from tests.unit.allocation import sum_allocated
+from tests.helpers.runtime.allocation import sum_allocated
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, Cluster, task
 from tests.unit.master.operations import DYNAMIC, operation, perform, resource
-from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster, task
 
 ON_AGENT = f"on agent {AGENT} at slave(1)@127.0.0.1:5051 (localhost)"
 

@@ -13,8 +13,8 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
+from tests.helpers.runtime.master_cluster import Cluster
 from tests.unit.master.operations import DYNAMIC, perform, resource
-from tests.unit.master_cluster import Cluster
 
 SOURCE = {"type": "MOUNT", "mount": {"root": "/mnt/a"}}
 DISK: dict[str, Any] = resource("disk", 100, disk={"source": SOURCE})

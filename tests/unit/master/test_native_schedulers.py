@@ -26,13 +26,13 @@ from mesosctl.runtime.protocol.wire import WireMessage
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.tls import load_server_tls
 from mesosctl.shared.logins import LoginEntry
-from tests.authority import Authority
+from tests.helpers.recordings.native_driver import NativeDriver, Recorded, native_driver, recorded
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, RESOURCES
+from tests.helpers.runtime.master_cluster import running as task_of
+from tests.helpers.sites.authority import Authority
+from tests.helpers.waiting import eventually_async
 from tests.unit.master.web import Running, run
-from tests.unit.master_cluster import AGENT, FRAMEWORK, RESOURCES
-from tests.unit.master_cluster import running as task_of
-from tests.unit.native_driver import NativeDriver, Recorded, native_driver, recorded
 from tests.unit.servers.access import write
-from tests.waiting import eventually_async
 
 AGENT_STREAM = "agent"
 

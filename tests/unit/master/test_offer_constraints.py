@@ -13,7 +13,7 @@ from mesosctl.runtime.master.allocator.constraints import excludes
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import OfferConstraints
-from tests.unit.master_cluster import INFO, Cluster
+from tests.helpers.runtime.master_cluster import INFO, Cluster
 
 AGENT = msgspec.convert(
     {

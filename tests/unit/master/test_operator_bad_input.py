@@ -14,9 +14,9 @@ import pytest
 
 from mesosctl.runtime.http import server
 from mesosctl.runtime.protocol import agent, master
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK
 from tests.unit.agent.web import Web, with_web
 from tests.unit.master.web import Running, run
-from tests.unit.master_cluster import AGENT, FRAMEWORK
 from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
 
 AGENT_ID = {"value": AGENT}

@@ -9,10 +9,10 @@ from urllib.parse import urlencode
 
 import pytest
 
+from tests.helpers.recordings.mesos_golden import FOLDER
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK
+from tests.helpers.waiting import eventually_async
 from tests.unit.master.web import JSON, Running, ask, body_of, run
-from tests.unit.master_cluster import AGENT, FRAMEWORK
-from tests.unit.mesos_golden import FOLDER
-from tests.waiting import eventually_async
 
 SESSION = (
     "operator-master/GET_QUOTA",

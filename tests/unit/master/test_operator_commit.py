@@ -9,7 +9,7 @@ import pytest
 from mesosctl.runtime.master.operator.context import MasterContext
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import WeightInfo
-from tests.unit.master_cluster import Cluster
+from tests.helpers.runtime.master_cluster import Cluster
 
 
 def make_context(cluster):

@@ -14,10 +14,10 @@ from mesosctl.runtime.master.operator.subscribers import make_change_event
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.master import Event
 from mesosctl.runtime.protocol.recordio import RecordDecoder
+from tests.helpers.recordings.mesos_golden import exchanges
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK
 from tests.unit.master.recorded_session import CALLS, Session
 from tests.unit.master.web import Running, run
-from tests.unit.master_cluster import AGENT, FRAMEWORK
-from tests.unit.mesos_golden import exchanges
 
 RECORDED = {each.name: each.events for each in exchanges()}["operator-master/SUBSCRIBE-stream"]
 FIRST = "10-accept-launch-short"

@@ -7,8 +7,8 @@ import pytest
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.master import Call, Response
 from mesosctl.runtime.protocol.operator import CommonCall
+from tests.helpers.recordings.mesos_golden import Exchange, exchanges
 from tests.unit.master.web import Running, ask, body_of, run
-from tests.unit.mesos_golden import Exchange, exchanges
 
 Errors = [
     each

@@ -28,7 +28,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.tls import Tls
-from tests.unit.master_cluster import FRAMEWORK, INFO, MASTER, RESOURCES
+from tests.helpers.runtime.master_cluster import FRAMEWORK, INFO, MASTER, RESOURCES
 
 PLAIN = ("Content-Type", "Accept", "Accept-Encoding", "User-Agent")
 """Headers that aiohttp's client adds by itself."""

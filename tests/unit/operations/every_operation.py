@@ -14,7 +14,7 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
 from mesosctl.security import vault
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 INSTALLING = [
     "bootstrap -y",

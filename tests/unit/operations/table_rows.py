@@ -22,7 +22,7 @@ from mesosctl.operations.storage import volume_transfer, volumes
 from mesosctl.operations.upgrade import features, forward
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
-from tests.unit.fake_workload import FakeWorkload
+from tests.helpers.toolkit.fake_workload import FakeWorkload
 
 PHRASE = "--passphrase env:PHRASE"
 

@@ -23,8 +23,8 @@ from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems.accepted import Accepted
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.toolkit.moving_cluster import Fault, Killed, MovingCluster
 from tests.unit.marathon.residents import database
-from tests.unit.moving_cluster import Fault, Killed, MovingCluster
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 from tests.unit.operations.stored_trees import tree
 

@@ -25,7 +25,7 @@ from mesosctl.security import vault
 from mesosctl.shared.marathon_model import app_json, parse_app
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.transport import TransportError
-from tests.unit.fake_workload import APPS, FakeWorkload
+from tests.helpers.toolkit.fake_workload import APPS, FakeWorkload
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.tasks.mesos.package import CURRENT, HOME
 from mesosctl.tasks.safety_checks import downgrade
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 
 @pytest.fixture

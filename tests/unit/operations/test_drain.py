@@ -20,7 +20,7 @@ from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.operations.agents import AGENT, agent
 
 H3 = Host(name="h3", address="10.0.0.3", roles=frozenset())

@@ -9,7 +9,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
 from mesosctl.model.record import Member
 from mesosctl.tasks.record import members
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 ADDRESS = "192.0.2.99"
 NOTE = "The inventory no longer has a9"

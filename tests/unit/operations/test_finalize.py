@@ -10,7 +10,7 @@ from mesosctl.inspection.status import status
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.proxy.docker import DROP_IN
 from mesosctl.tasks.status import HostStatus
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 WGETRC, DOCKER_PROXY = "block proxy in /etc/wgetrc", f"file {DROP_IN}"
 DISCARDED = "removal of the files kept for a rollback"

@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.resources import Form, Resources
 from mesosctl.runtime.resources.algebra import summarize_resources
 from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
-from tests.unit.marathon_core import offer
+from tests.helpers.runtime.marathon_core import offer
 from tests.unit.operations.agents import app as make_state
 
 PORTS = range(31000, 31006)

@@ -14,7 +14,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.problems import Problem
 from mesosctl.tasks import COMPONENT_NAMES, safety_checks
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun, components_of_stages
-from tests.unit.fake_workload import FakeWorkload
+from tests.helpers.toolkit.fake_workload import FakeWorkload
 
 DNSMASQ = NetworkFacts(name_servers=(LocalNameServer("0.0.0.0", "dnsmasq"),))
 

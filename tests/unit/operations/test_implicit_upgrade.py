@@ -14,7 +14,7 @@ from mesosctl.operations.upgrade import steps
 from mesosctl.resources.types import Archive
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.package import HOME
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 KEPT = "backup of the current version"
 SERVERS = ("m1", "m2", "m3")

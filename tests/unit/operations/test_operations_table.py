@@ -36,9 +36,9 @@ from mesosctl.operations.hosts import replace
 from mesosctl.problems.accepted import Accepted
 from mesosctl.shared.marathon_model.answers.residents import Resident, ResidentList, SiteVolume, VolumeSite
 from mesosctl.transport.http.client import HttpAnswer
+from tests.helpers.recordings.expected_files import assert_same
+from tests.helpers.toolkit.fake_workload import APPS, INVENTORY, JOBS, FakeWorkload
 from tests.unit.cli.command_line import commands
-from tests.unit.expected_files import assert_same
-from tests.unit.fake_workload import APPS, INVENTORY, JOBS, FakeWorkload
 from tests.unit.operations.table_rows import PHRASE, ROWS
 
 PAGE = Path(__file__).with_name("operations_table.md")

@@ -13,8 +13,8 @@ from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.verify.proxy_results import run_proxy_test
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.unit.cli.command_line import INVENTORY
-from tests.unit.fake_hosts import FakeHosts
 
 FILE = Path("inventory.yaml")
 PASSWORD = "typed-password"

@@ -16,7 +16,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model.report import HostFailure
 from mesosctl.operations import workflow
 from mesosctl.tasks.common import proxy_url
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 BLOCK_PAGE = "page 200\ndownload 0 http://mirror.invalid/InRelease page 200"
 SOURCE = "source http://mirror.invalid/ http://mirror.invalid/"

@@ -30,11 +30,11 @@ from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.security import vault
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks import zookeeper_members
+from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.refusing_checks import assert_each_check_stops
 from tests.unit.cli.command_line import PHRASE
 from tests.unit.components.ensembles import DATA, member
-from tests.unit.fake_hosts import FakeHosts
 from tests.unit.operations.stored_trees import instance, tree
-from tests.unit.refusing_checks import assert_each_check_stops
 
 UUID = uuid.UUID(int=1)
 TASK, VOLUME = f"db.instance-{UUID}._app.1", f"db#data#{UUID}"

@@ -21,9 +21,9 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
 from mesosctl.operations.storage import kept_volumes
-from tests.unit import fake_hosts
+from tests.helpers.toolkit import fake_hosts
+from tests.helpers.toolkit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
 from tests.unit.marathon.residents import database
-from tests.unit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
 from tests.unit.operations.table_rows import ROWS, Row
 
 INVENTORY = """\

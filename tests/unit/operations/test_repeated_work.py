@@ -13,7 +13,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.parts import package_removals
 from mesosctl.resources.types import Packages
 from mesosctl.tasks import safety_checks
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 
 @pytest.mark.parametrize(("line", "exit_code"), [("plan", 2), ("bootstrap -y", 0)])

@@ -22,7 +22,7 @@ from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.problems.accepted import Accepted
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.shared.marathon_model.answers.residents import Resident, SiteVolume, VolumeSite
-from tests import recorded
+from tests.helpers.recordings import recorded
 
 LATEST = "96eb6c48"
 RELEASED_COST = 2**17

@@ -23,6 +23,7 @@ from mesosctl.operations.runner import check_only, perform
 from mesosctl.operations.setup.bootstrap import Bootstrap
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.security import vault
+from tests.helpers.toolkit.refusing_checks import DANGER, assert_each_check_stops
 from tests.unit.cli.command_line import commands
 from tests.unit.operations.every_operation import (
     INSTALLING,
@@ -35,7 +36,6 @@ from tests.unit.operations.every_operation import (
     mesosctl,
     prepare,
 )
-from tests.unit.refusing_checks import DANGER, assert_each_check_stops
 
 __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 

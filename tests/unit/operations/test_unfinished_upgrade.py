@@ -10,7 +10,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inspection.doctor import unfinished_upgrade
 from mesosctl.inspection.status import status
 from mesosctl.tasks.status import HostStatus, ServiceState
-from tests.unit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 OLD = HostStatus(host="m1", version="0.4.0", services=(ServiceState(name="marathon", state="active"),))
 RESTARTED = replace(OLD, version="0.5.0", former_version="0.4.0", upgrading=True)

@@ -17,7 +17,7 @@ from mesosctl.operations.recovery.restore import RestorePlan
 from mesosctl.operations.storage import kept_volumes
 from mesosctl.operations.storage.fill_cost import Fill, FillCost, estimate
 from mesosctl.transport.http.client import HttpClient
-from tests.unit.app_server import serving
+from tests.helpers.runtime.app_server import serving
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 from tests.unit.operations.sample_volumes import UUID, agents, live, report, trashed
 

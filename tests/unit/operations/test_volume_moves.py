@@ -15,8 +15,8 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.storage import volume_moves
 from mesosctl.transport import TransportError
+from tests.helpers.toolkit.moving_cluster import ROOM, Fault, Killed, MovingCluster
 from tests.unit.marathon.residents import database
-from tests.unit.moving_cluster import ROOM, Fault, Killed, MovingCluster
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 
 __all__ = ["hosts", "master", "mesosctl"]  # fixtures

@@ -11,7 +11,7 @@ import pytest
 from mesosctl.clients.trash import find_executors_by_volume
 from mesosctl.clients.volumes import Volume
 from mesosctl.operations.storage.volume_swap import SET_ASIDE, Swap, list_host_accounts, place_of_previous
-from tests import needs
+from tests.helpers.tiers import needs
 
 pytestmark = pytest.mark.needs(needs.ROOT)
 ID = "db#data#53b04e4d-0000-4000-8000-000000000001"

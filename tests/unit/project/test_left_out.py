@@ -1,6 +1,6 @@
 """Each tier names the tests that it skipped, and in CI fails because of them."""
 
-from tests import left_out
+from tests.helpers.tiers import left_out
 
 
 def test_a_skipped_test_is_named_and_fails_only_a_complete_run(tmp_path, capsys):

@@ -1,4 +1,4 @@
-"""The tables of Marathon's own integration tests (tests/marathon-tests.d): true as far as a program can tell."""
+"""The tables of Marathon's own integration tests (tests/data/marathon-tests.d): true as far as a program can tell."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.project.upstream_tables import TESTS, check_table
 
-TABLES = sorted((TESTS / "marathon-tests.d").glob("*.tsv"))
+TABLES = sorted((TESTS / "data/marathon-tests.d").glob("*.tsv"))
 
 
 @pytest.mark.parametrize("table", TABLES, ids=lambda table: table.stem)

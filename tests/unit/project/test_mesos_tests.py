@@ -1,4 +1,4 @@
-"""The tables of Apache Mesos' own tests (tests/mesos-tests.d): complete, and true as far as a program can tell."""
+"""The tables of Apache Mesos' own tests (tests/data/mesos-tests.d): complete, and true as far as a program can tell."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.project.upstream_tables import TESTS, check_table, rows
 
-TABLES = sorted((TESTS / "mesos-tests.d").glob("*.tsv"))
+TABLES = sorted((TESTS / "data/mesos-tests.d").glob("*.tsv"))
 
 
 @pytest.mark.parametrize("table", TABLES, ids=lambda table: table.stem)
@@ -17,7 +17,7 @@ def test_a_table_names_tests_that_are_there(table: Path) -> None:
 
 
 def test_every_case_has_one_status() -> None:
-    wanted = {tuple(line.split("\t")) for line in (TESTS / "mesos-tests.tsv").read_text().splitlines()}
+    wanted = {tuple(line.split("\t")) for line in (TESTS / "data/mesos-tests.tsv").read_text().splitlines()}
     found: dict[tuple[str, str], set[str]] = {}
     for table in TABLES:
         for row in rows(table):

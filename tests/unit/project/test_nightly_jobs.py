@@ -4,7 +4,7 @@ from pathlib import Path
 
 import yaml
 
-from tests.slow_parts import FEATURES, MATRICES
+from tests.helpers.tiers.slow_parts import FEATURES, MATRICES
 
 ROOT = Path(__file__).parents[3]
 

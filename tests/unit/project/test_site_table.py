@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import combinations, product
 
-from tests.site_table import GATE, PAIRS, Control, Downloads, Listing, Login
+from tests.helpers.sites.site_table import GATE, PAIRS, Control, Downloads, Listing, Login
 
 COLUMNS = (Listing, Control, Login, Downloads)
 

@@ -16,7 +16,7 @@ def test_nothing_is_imported_from_a_test_module():
 
 
 def test_no_test_has_its_own_loop_with_a_deadline():
-    """Use `tests.waiting`."""
+    """Use `tests.helpers.waiting`."""
     own = files_with(r"^\s*(end|deadline) = time\.monotonic\(\) \+")
     assert not {name for name in own if Path(name).name.startswith(("test_", "conftest"))}
 

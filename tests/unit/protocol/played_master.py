@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.scheduler import Call, Event
-from tests.unit.fake_server import served
+from tests.helpers.runtime.fake_server import served
 
 INFO = FrameworkInfo(user="root", name="played", failover_timeout=60.0)
 SUBSCRIBED = Event(type=Event.Type.SUBSCRIBED, subscribed=Event.Subscribed(FrameworkID("f1"), 15.0))

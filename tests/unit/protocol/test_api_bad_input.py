@@ -15,13 +15,13 @@ from mesosctl.runtime.master.server import STREAM_ID_HEADER
 from mesosctl.runtime.protocol import executor, scheduler
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.executor import Event as ExecutorEvent
+from tests.helpers.runtime.agent_bench import FRAMEWORK_ID
+from tests.helpers.runtime.agent_bench import task as agent_task
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO
+from tests.helpers.waiting import eventually_async
 from tests.unit.agent.web import Web, with_web
-from tests.unit.agent_bench import FRAMEWORK_ID
-from tests.unit.agent_bench import task as agent_task
 from tests.unit.master.web import Running, run
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO
 from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
-from tests.waiting import eventually_async
 
 SCHEDULER_PATH = "/api/v1/scheduler"
 AGENT_ID, OFFER_ID = {"value": AGENT}, {"value": "no-such-offer"}

@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.executor import Call, Event
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
-from tests.unit.fake_server import play, served
+from tests.helpers.runtime.fake_server import play, served
 
 SUBSCRIBED = Event(
     type=Event.Type.SUBSCRIBED,

@@ -22,12 +22,12 @@ from mesosctl.runtime.protocol.codec import MediaType, decode
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from tests.unit.fake_server import play
+from tests.helpers.recordings.mesos_golden import Exchange, exchanges
+from tests.helpers.runtime.fake_server import play
+from tests.helpers.waiting import eventually_async
 from tests.unit.master.web import Running
 from tests.unit.master.web import run as with_master
-from tests.unit.mesos_golden import Exchange, exchanges
 from tests.unit.protocol.played_master import INFO, SUBSCRIBED, PlayedMaster, serving
-from tests.waiting import eventually_async
 
 OFFER = Offer(id=OfferID("o1"), framework_id=FrameworkID("f1"), agent_id=AgentID("a1"), hostname="h")
 OFFERS = Event(type=Event.Type.OFFERS, offers=Event.Offers((OFFER,)))

@@ -13,7 +13,7 @@ from mesosctl.runtime.framework.session import Session
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.scheduler import Call, Event
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 
 SUBSCRIBED = {"type": "SUBSCRIBED", "subscribed": {"framework_id": {"value": "f1"}, "heartbeat_interval_seconds": 15.0}}
 

@@ -36,11 +36,11 @@ from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.server_address import ServerAddress
-from tests import needs
-from tests.unit.agent_bench import Bench, usage
+from tests.helpers.recordings.replay import Answer, Recorded, allowed, ask, differences, recordings
+from tests.helpers.runtime.agent_bench import Bench, usage
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, Cluster
+from tests.helpers.tiers import needs
 from tests.unit.master.recorded_session import CALLS, SESSION, Session
-from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster
-from tests.unit.replay import Answer, Recorded, allowed, ask, differences, recordings
 
 WHILE_RUNNING = recordings("endpoints/master", "operator-master")
 AFTERWARDS = recordings("endpoints/master-after-tasks", "operator-master-after-tasks")

@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol import agent, executor, master, operator, schedul
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.tolerant import from_json
 from mesosctl.runtime.protocol.wire import Field, WireEnum, WireMessage, fields
-from tests.unit.mesos_golden import FOLDER
+from tests.helpers.recordings.mesos_golden import FOLDER
 
 ROOTS = (
     scheduler.Call,

@@ -13,7 +13,7 @@ from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.protocol.negotiation import agent_media, request_media, response_media
 from mesosctl.runtime.protocol.wire import WireMessage, fields
-from tests.unit.mesos_golden import Exchange, exchanges
+from tests.helpers.recordings.mesos_golden import Exchange, exchanges
 
 EXCHANGES = list(exchanges())
 each = pytest.mark.parametrize("exchange", EXCHANGES, ids=lambda exchange: exchange.name)

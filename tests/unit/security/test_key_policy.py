@@ -13,7 +13,7 @@ from mesosctl.operations.access import revocation
 from mesosctl.tasks.record.revision import RECORD, RESOURCE_NAMES
 from mesosctl.tasks.ssh.policy import SITE_LOGINS
 from mesosctl.transport import LoginMethod, TransportError, ssh
-from tests.unit.team import NODE_KEY, OPERATORS, SERVERS, Team, inventory
+from tests.helpers.toolkit.team import NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
 HOSTS = ("s1", "a1")
 NODES = "/root/.ssh/authorized_keys nodes"

@@ -8,7 +8,7 @@ import pytest
 from mesosctl.facts.network import Interface, NetworkFacts
 from mesosctl.model.vault import fingerprint
 from mesosctl.transport.http.route import Routes
-from tests.unit.team import CONF, Team, inventory
+from tests.helpers.toolkit.team import CONF, Team, inventory
 
 AGENT = "a1=192.0.2.21"
 

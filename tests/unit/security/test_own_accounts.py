@@ -8,7 +8,7 @@ import yaml
 from mesosctl.inventory.load import read_bytes
 from mesosctl.operations import membership
 from mesosctl.tasks.record import members
-from tests.unit.team import Team
+from tests.helpers.toolkit.team import Team
 
 ROLES = {"s1": ["zookeeper", "master"], "a1": ["agent"], "a2": ["agent"]}
 

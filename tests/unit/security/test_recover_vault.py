@@ -13,11 +13,11 @@ from mesosctl.operations.access import secure
 from mesosctl.security import vault
 from mesosctl.tasks import identity
 from mesosctl.tasks.safety_checks.authority import check_machine_is_current
+from tests.helpers.toolkit import fake_hosts
+from tests.helpers.toolkit.refusing_checks import assert_each_check_stops
 from tests.surface import released
 from tests.surface.documents import fields
-from tests.unit import fake_hosts
 from tests.unit.operations.every_operation import cluster, control_machine, hosts, master, mesosctl
-from tests.unit.refusing_checks import assert_each_check_stops
 from tests.unit.security.lost_state import files_of, lose_state, run, state
 
 __all__ = ["hosts", "master", "mesosctl", "run"]  # fixtures

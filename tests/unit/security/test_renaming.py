@@ -10,7 +10,7 @@ from mesosctl.model.record import format_record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
 from mesosctl.tasks.record import renaming
-from tests.unit.team import Team, inventory
+from tests.helpers.toolkit.team import Team, inventory
 
 RENAME = "bootstrap -y --accept cluster-name"
 

@@ -20,8 +20,8 @@ from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store import records
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.marathon.secret_keys import resources
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.unit.cli.command_line import PHRASE
-from tests.unit.fake_hosts import FakeHosts
 from tests.unit.operations.stored_trees import cluster as data_of
 
 FILE = "file /usr/local/etc/mesos/secret-keys"

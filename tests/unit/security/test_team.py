@@ -20,7 +20,7 @@ from mesosctl.operations.access import revocation
 from mesosctl.security import vault
 from mesosctl.tasks.record.revision import PASSWORDS, RECORD, RESOURCE_NAMES
 from mesosctl.transport.http.client import HttpClient, Login
-from tests.unit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
+from tests.helpers.toolkit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
 GROWN = inventory(("a1", "a2"))
 STAGING = inventory(("a7",), ("s7",))

@@ -18,7 +18,7 @@ from mesosctl.security import vault
 from mesosctl.security.vault_merge import is_at_least_as_new
 from mesosctl.tasks.record.revision import PASSWORDS
 from tests.conftest import CHANCE
-from tests.unit.team import CONF, SERVERS, Team, inventory
+from tests.helpers.toolkit.team import CONF, SERVERS, Team, inventory
 
 machines = st.integers(0, 2)
 agents = st.sampled_from(("a2", "a3"))

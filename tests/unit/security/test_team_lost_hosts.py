@@ -1,7 +1,7 @@
 """An old checkout does not lift the block of a lost host, even on the machine that removed it."""
 
 from mesosctl.errors import ExitCode
-from tests.unit.team import Team, inventory
+from tests.helpers.toolkit.team import Team, inventory
 
 
 def test_only_an_outdated_inventory_needs_consent_to_lift_a_block(tmp_path, monkeypatch):

@@ -9,7 +9,7 @@ from mesosctl.model.known_hosts import SYSTEM_ROUTE_COMMENT
 from mesosctl.operations.backup.control_machine import _keep_local_routes
 from mesosctl.transport.configuration import config_warnings, ssh_config
 from mesosctl.transport.configuration.endpoint import Endpoints
-from tests.unit.team import Team
+from tests.helpers.toolkit.team import Team
 
 pytestmark = pytest.mark.needs("ssh")
 

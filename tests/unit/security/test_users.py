@@ -14,8 +14,8 @@ from mesosctl.model.users import parse_users
 from mesosctl.resources.types import Service
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins, verify_password
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.unit.cli.command_line import PHRASE
-from tests.unit.fake_hosts import FakeHosts
 
 FOLDER = "file /usr/local/etc/mesos"
 STORE = Path("state/demo/users.json")

@@ -20,7 +20,7 @@ from mesosctl.runtime.master.server import STREAM_ID_HEADER, Server
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.shared.logins import LoginEntry, format_logins
-from tests.unit.master_cluster import MASTER
+from tests.helpers.runtime.master_cluster import MASTER
 
 SECRETS = {"ops": "s3cret", "app": "ap:p"}
 OPS, APP = (basic_header(Credential(principal=name, secret=SECRETS[name])) for name in ("ops", "app"))

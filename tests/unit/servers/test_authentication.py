@@ -20,7 +20,7 @@ from mesosctl.runtime.http.credentials import read_credential, read_credentials
 from mesosctl.runtime.http.logins import Logins
 from mesosctl.runtime.master.security import build_authentication, load_logins
 from mesosctl.runtime.protocol.basics import Credential
-from tests.unit.master_cluster import INFO
+from tests.helpers.runtime.master_cluster import INFO
 from tests.unit.servers.access import APP, OPS, asked
 
 KNOWN = Logins(None, {"ops": ("s3cret", "older"), "app": ("ap:p",)})

@@ -27,9 +27,9 @@ from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.resources import Value
 from mesosctl.runtime.resources import Resources
-from tests.unit.agent_bench import CUSTOM, Bench
-from tests.unit.agent_bench import task as agent_task
-from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, task
+from tests.helpers.runtime.agent_bench import CUSTOM, Bench
+from tests.helpers.runtime.agent_bench import task as agent_task
+from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, task
 from tests.unit.servers.access import ANY, APP, NONE, OPS, acls, asked, some
 
 ONLY_FOO_ANALYTICS = [(some("foo"), some("analytics")), (NONE, some("analytics"))]

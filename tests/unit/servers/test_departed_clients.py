@@ -11,7 +11,7 @@ from aiohttp import web
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.http.stream import RecordStream
 from mesosctl.runtime.tls import load_server_tls
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 
 
 def test_the_buffers_of_a_tls_stream_are_freed_without_a_garbage_collection(tmp_path):

@@ -29,8 +29,8 @@ from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.tls import Client, Tls, load_server_tls
 from mesosctl.runtime.tls_choice import TlsChoice
-from tests.authority import Authority
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
+from tests.helpers.sites.authority import Authority
 from tests.unit.marathon.follower import Follower
 from tests.unit.master.web import OWN
 

@@ -13,7 +13,7 @@ from mesosctl.runtime.http.https_hint import MAX_DISCARDED_BYTES, MAX_HEAD_BYTES
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.marathon.api.proxy import VIA_HEADER
 from mesosctl.runtime.tls import load_server_tls
-from tests.authority import Authority
+from tests.helpers.sites.authority import Authority
 
 CURL = "User-Agent: curl/8.5.0"
 HINT = b"This port accepts only HTTPS: use https://m1:8080/ instead.\n"

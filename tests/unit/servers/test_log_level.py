@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from mesosctl.runtime.http.log_level import LogLevel
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 from tests.unit.master.web import Running, ask, run
 
 

@@ -10,10 +10,10 @@ import pytest
 from prometheus_client import parser
 
 from mesosctl.runtime.http import prometheus
+from tests.helpers.runtime.marathon_api import Api, api_test
+from tests.helpers.runtime.master_cluster import FRAMEWORK, INFO
 from tests.unit.agent.web import Web, with_web
-from tests.unit.marathon_api import Api, api_test
 from tests.unit.master.web import Running, run
-from tests.unit.master_cluster import FRAMEWORK, INFO
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 Samples = dict[tuple[str, tuple[tuple[str, str], ...]], float]

@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskGroupInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
-from tests.unit.reservations import push_reservation
+from tests.helpers.runtime.reservations import push_reservation
 from tests.unit.simulation.books import TERMINAL, Books
 from tests.unit.simulation.coordination import ZooKeeper
 from tests.unit.simulation.world import Process, Stream, World, post

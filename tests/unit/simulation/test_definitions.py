@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from mesosctl.shared.marathon_model import ModelError, remove
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS, TABLES, Implemented
-from tests import at_limits
+from tests.helpers import at_limits
 from tests.unit.marathon.fields import FORMS, VALUES, children, samples, with_field
 from tests.unit.simulation.small_cluster import LIMITS, SETTLE_SECONDS, small_cluster
 

@@ -12,7 +12,7 @@ from mesosctl.runtime.protocol.maintenance import Schedule, Window
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
-from tests.unit.reservations import push_reservation
+from tests.helpers.runtime.reservations import push_reservation
 from tests.unit.simulation.coordination import HOST as ZOOKEEPER
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 from mesosctl.runtime.clock import Timer
-from tests.clock import SimulatedClock
+from tests.helpers.clock import SimulatedClock
 from tests.unit.simulation.trace import brief
 
 Action = Callable[[], Any]

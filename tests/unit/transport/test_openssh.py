@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from mesosctl.errors import MesosctlError
 from mesosctl.transport.configuration import ssh_config
 from mesosctl.transport.configuration.ssh_config import NO_AGENT, Settings, SshConfiguration
-from tests import needs
+from tests.helpers.tiers import needs
 
 SSH = shutil.which("ssh")
 

@@ -22,7 +22,7 @@ from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.status import HostStatus
 from mesosctl.transport.http import route
 from mesosctl.transport.http.route import Routes, Way
-from tests.advice import commands_in, parse
+from tests.helpers.repository.advice import commands_in, parse
 
 PACKAGE = Path(mesosctl.__file__).parent
 OWN_KEY = "ssh-ed25519 AAAAours"

@@ -1,0 +1,1 @@
+"""Reads what was recorded: earlier releases' data, exchanges with Apache Mesos, and expected files."""

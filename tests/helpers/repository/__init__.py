@@ -1,0 +1,1 @@
+"""Reads the repository's own source and manual, and generates reference pages."""

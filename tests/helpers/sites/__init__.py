@@ -1,0 +1,1 @@
+"""Real programs and files that make a lab look like a company's site."""

@@ -1,0 +1,1 @@
+"""Runs the tiers: the Makefile's scripts, what a test needs, and which tier it belongs to."""

@@ -1,0 +1,106 @@
+"""What tests need of the machine. A test whose need is not met is skipped, and `left_out` reports that.
+
+A single test declares its needs with `@pytest.mark.needs(…)`. `make test` leaves out unit tests with that mark on every
+machine, so that it is the same for everybody, and `make test-programs` runs them.
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib.util
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import sysconfig
+from fnmatch import fnmatch
+from pathlib import Path
+
+import pytest
+
+LINUX = "Linux"
+ROOT = "root"
+HOSTS = "local hosts"
+"""Root with all rights, as it takes for labs, Docker engines, namespaces and looking into other users' processes."""
+ANSIBLE = "ansible-core"
+IPV6 = "IPv6 on loopback"
+NO_FIREWALL = "a machine without ufw and firewalld"
+SQUID = "/usr/sbin/squid"
+"""Not on the PATH of an ordinary account."""
+CNTLM = "/usr/sbin/cntlm"
+
+OF_TESTS = {
+    "cluster/": (HOSTS,),
+    "integration/": (LINUX,),
+    "integration/test_access.py::*through_a_container": (HOSTS,),
+    "integration/test_access_matrix": (ROOT,),  # some rights depend on the user that a task runs as
+    "integration/test_accounts_keys": (HOSTS, "/usr/sbin/sshd", "setpriv"),
+    "integration/test_agent_recovery.py::*_disk": (HOSTS,),
+    "integration/test_cli_app.py::test_over_ssh": (ROOT, "/usr/sbin/sshd"),
+    "integration/test_cli_release": (ROOT, "haproxy"),
+    "integration/test_collection": (HOSTS,),
+    "integration/test_forwarder": (HOSTS,),
+    "integration/test_group_users": (HOSTS,),
+    "integration/test_ingress": (ROOT, "haproxy", "curl"),
+    "integration/test_isolation": (HOSTS,),
+    "integration/test_local_copy": (HOSTS, "/usr/sbin/sshd", "mkfs.xfs", "mkfs.btrfs"),
+    "integration/test_marathon_health": ("socat", "openssl"),
+    "integration/test_marathon_https": ("keytool",),
+    "integration/test_name_lookups": (HOSTS, "busybox", "unbound"),
+    "integration/test_names": (HOSTS, "haproxy", "unbound"),
+    "integration/test_nested.py::test_it_is_*its_parent": (HOSTS,),
+    "integration/test_offline_apt": ("apt-get", "gpg"),
+    "integration/test_persistent_volume.py::test_a_pod": (HOSTS,),
+    "integration/test_proxy_ca.py::test_downloads": (ROOT, SQUID),
+    "integration/test_proxy_trial": (SQUID, CNTLM, "tinyproxy", "curl", "wget", "git", "strace", "apt-get"),
+    "integration/test_pymesos": ("gcc", f"{sysconfig.get_path('include')}/Python.h"),
+    "integration/test_task_processes.py::*its_secrets": (HOSTS,),
+    "integration/test_task_user": (HOSTS,),
+    "integration/test_testinfra_backend": (ROOT, "/usr/sbin/sshd", "ssh", "sudo", "ip", "ps", "dpkg-query"),
+    "integration/test_tunnel": (ROOT, "/usr/sbin/sshd", "socat"),
+    "integration/*_of_another_user": (HOSTS,),
+}
+"""By the beginning of a test's id. Any other word than those above is a program, or the path of a file."""
+
+
+def require(*needs: str) -> None:
+    """Skip the running test unless the machine has all of these."""
+    for need in needs:
+        if lacking := _lacking(need):
+            pytest.skip(f"needs {lacking}")
+
+
+def of_test(item: pytest.Item) -> list[str]:
+    listed = [need for start, needs in OF_TESTS.items() if fnmatch(item.nodeid, f"tests/{start}*") for need in needs]
+    marked = [need for mark in item.iter_markers("needs") for need in mark.args]
+    return listed + marked
+
+
+@functools.cache
+def _lacking(need: str) -> str:
+    if need == HOSTS:
+        return subprocess.check_output(["sh", Path(__file__).with_name("why-no-hosts.sh")], text=True).strip()
+    if need == LINUX:
+        is_present = sys.platform == "linux"
+    elif need == ROOT:
+        is_present = os.geteuid() == 0
+    elif need == ANSIBLE:
+        is_present = importlib.util.find_spec("ansible") is not None
+    elif need == IPV6:
+        is_present = _has_ipv6()
+    elif need == NO_FIREWALL:
+        is_present = not (shutil.which("ufw") or shutil.which("firewall-cmd"))
+    elif need.startswith("/"):
+        is_present = Path(need).exists()
+    else:
+        is_present = shutil.which(need) is not None
+    return "" if is_present else need
+
+
+def _has_ipv6() -> bool:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True

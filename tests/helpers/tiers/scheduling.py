@@ -1,0 +1,124 @@
+"""Which tier a test belongs to, and which tests pytest-xdist may run at the same time.
+
+A test that uses one of HOST_FIXTURES is marked `hosts`. It belongs to `make test-hosts`, unless it is marked `slow`.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from xdist.scheduler import LoadScopeScheduling
+
+from tests.helpers.tiers import slow_parts
+
+HOST_FIXTURES = {"make_lab", "plain_host", "one_host", "open_cluster", "browser_page"}
+
+SHARED = {
+    "open_cluster": (
+        "cluster/test_bootstrap",
+        "cluster/test_locks",
+        "cluster/test_marathon",
+        "cluster/test_mesos",
+        "cluster/test_verify",
+    ),
+    "one_host": (
+        "integration/test_cli",
+        "integration/test_released_documents",
+        "cluster/test_strict_mesos",
+        "cluster/test_proxy",
+        "cluster/test_takeover",
+    ),
+    "plain_host": (
+        "integration/test_safety_checks_hosts",
+        "integration/test_safety_checks_zookeeper_hosts",
+        "integration/test_resources",
+    ),
+    "docker_engine": (
+        "integration/test_cli_exec",
+        "integration/test_dev_docker",
+        "integration/test_docker_session",
+        "integration/test_docker_tasks",
+        "integration/test_first_mistakes",
+        "integration/test_image_pruning",
+        "integration/test_image_pulls",
+        "integration/test_registry_login",
+        "integration/test_marathon",
+    ),
+}
+"""Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in this order."""
+
+SCENARIOS = {"open_cluster", "one_host", "cluster/test_membership", "cluster/test_rhel", "cluster/test_upgrades"}
+"""Groups in which each test is a step that builds on the earlier ones."""
+
+LONGEST = (
+    "machines/test_selinux",
+    "machines/test_reboot",
+    "cluster/test_upgrades",
+    "cluster/test_membership",
+    "open_cluster",
+    "one_host",
+    "plain_host",
+    "cluster/test_shop",
+    "cluster/test_rhel",
+    "cluster/test_killed",
+    "cluster/test_vagrant",
+    "cluster/test_molecule",
+    "integration/test_marathon_page",
+    "integration/test_marathon_page_connection",
+    "integration/test_page",
+    "integration/test_secured_pages",
+    "cluster/test_chain",
+    "docker_engine",
+    "integration/test_transport",
+    "unit/simulation/test_simulation",
+)
+"""These start first, so that no worker begins a long one when the others are about to finish."""
+
+
+def module_of(node_id: str) -> str:
+    return Path(node_id.partition("::")[0]).with_suffix("").as_posix().removeprefix("tests/")
+
+
+def group_of(node_id: str) -> str:
+    """The tests of a group run on one worker: those of a module, or of all modules that share a fixture."""
+    module = module_of(node_id)
+    return next((fixture for fixture, modules in SHARED.items() if module in modules), module)
+
+
+def assign_tier(item: pytest.Item) -> None:
+    fixtures = set(getattr(item, "fixturenames", ()))
+    for fixture in fixtures & SHARED.keys():
+        if group_of(item.nodeid) != fixture:
+            raise pytest.UsageError(
+                f"{item.path} uses {fixture}: add it to SHARED in tests/helpers/tiers/scheduling.py"
+            )
+    if fixtures & HOST_FIXTURES:
+        item.add_marker("hosts")
+    if "browser_page" in fixtures:
+        item.add_marker("browser")
+    if item.get_closest_marker("slow"):
+        _assign_part(item)
+
+
+def _assign_part(item: pytest.Item) -> None:
+    marks = slow_parts.marks_of(module_of(item.nodeid))
+    if not marks:
+        raise pytest.UsageError(f"{item.path} has a slow test: add it to a part in tests/helpers/tiers/slow_parts.py")
+    for mark in marks:
+        item.add_marker(mark)
+
+
+def turn(item: pytest.Item) -> tuple[int, int]:
+    """Sorts by group, and within a shared fixture by module."""
+    group = group_of(item.nodeid)
+    if group in SHARED:
+        return LONGEST.index(group), SHARED[group].index(module_of(item.nodeid))
+    return LONGEST.index(group) if group in LONGEST else len(LONGEST), 0
+
+
+class Groups(LoadScopeScheduling):
+    """Gives each worker that runs out of tests the next group."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return group_of(nodeid)

@@ -1,0 +1,1 @@
+"""Hosts and clusters in memory, for tests of the toolkit without SSH."""

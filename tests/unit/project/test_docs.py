@@ -1,0 +1,93 @@
+"""The exit codes in docs/reference/commands.md agree with the code, and the manual's links lead somewhere."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from tests.helpers.repository.markdown import make_anchor
+
+ROOT = Path(__file__).parents[3]
+PAGE = (ROOT / "docs/reference/commands.md").read_text()
+MANUAL = [
+    *ROOT.glob("*.md"),
+    *ROOT.glob("docs/**/*.md"),
+    *ROOT.glob("examples/*/README.md"),
+    *ROOT.glob("mesosctl/**/README.md"),
+    *ROOT.glob("roles/**/README.md"),
+    *ROOT.glob("tests/**/README.md"),
+]
+
+
+def test_every_exit_code_is_listed() -> None:
+    listed = re.findall(r"^\| (\d+) \| .+ \|$", PAGE, re.MULTILINE)
+    assert [int(code) for code in listed] == [code.value for code in ExitCode]
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall(r"^#+ (.+)$", page.read_text(), re.MULTILINE)
+    return {make_anchor(heading) for heading in headings}
+
+
+@pytest.mark.parametrize("page", MANUAL, ids=lambda page: str(page.relative_to(ROOT)))
+def test_links_lead_somewhere(page: Path) -> None:
+    for link in re.findall(r"\]\(([^)\s]+)\)", page.read_text()):
+        if not link.startswith(("http://", "https://")):
+            name, _, anchor = link.partition("#")
+            target = page.parent / name if name else page
+            assert target.exists(), link
+            assert not anchor or anchor in anchors(target), link
+
+
+def printed_texts() -> Iterator[str]:
+    """What users may get to see. Docstrings are left out: they also cite the manuals of Mesos and Marathon."""
+    for path in ROOT.glob("mesosctl/**/*.py"):
+        if "docs/" in (source := path.read_text()):
+            nodes = list(ast.walk(ast.parse(source)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            yield from (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+    for pattern in ("mesosctl/**/*.j2", "mesosctl/**/*.sh", "roles/**/*.yml", "*.y*ml", "Vagrantfile", "vagrant/*.rb"):
+        yield from (path.read_text() for path in ROOT.glob(pattern))
+
+
+def test_links_that_the_program_prints_lead_somewhere() -> None:
+    links = {link for text in printed_texts() for link in re.findall(r"\b(docs/[\w/-]+\.md)#?([\w-]*)", text)}
+    assert ("docs/security.md", "zookeeper") in links
+    for name, anchor in links:
+        assert (ROOT / name).exists(), name
+        assert not anchor or anchor in anchors(ROOT / name), f"{name}#{anchor}"
+
+
+def test_messages_refer_to_the_manual_through_explain() -> None:
+    """Someone who has installed mesosctl may have no checkout in which to open the page."""
+    for path in ROOT.glob("mesosctl/**/*.py"):
+        if "docs/" in (source := path.read_text()):
+            nodes = list(ast.walk(ast.parse(source)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            texts = [str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
+            assert not re.findall(r"(?<!mesosctl explain )\bdocs/[\w/-]+\.md", "\n".join(texts)), path
+
+
+def test_the_table_of_contents_lists_every_page() -> None:
+    """The site's navigation is made from those lists."""
+    contents = ROOT / "docs/README.md"
+    pages = {str(page.relative_to(contents.parent)) for page in ROOT.glob("docs/**/*.md") if page != contents}
+    assert pages == set(re.findall(r"^- \[.+?\]\(([a-z][a-z/-]+\.md)\)", contents.read_text(), re.MULTILINE))
+
+
+def test_files_that_the_code_names_exist() -> None:
+    """In comments, docstrings and READMEs, which a move of the file forgets. A path may begin anywhere."""
+    files = [f"/{path.relative_to(ROOT)}".removesuffix(".j2") for path in ROOT.glob("mesosctl/**/*.*")]
+    wrong = [
+        f"{path.relative_to(ROOT)}: {name}"
+        for path in (ROOT / "mesosctl").rglob("*")
+        if path.suffix in (".md", ".py", ".sh")
+        for name in re.findall(r"(?<![\w/.-])(?:[a-z_]+/)*[a-z_]+\.(?:py|sh)\b", path.read_text())
+        if not any(file.endswith(f"/{name}") for file in files) and not (ROOT / name).exists()
+    ]
+    assert not wrong
