@@ -25,6 +25,7 @@ include_patterns = [
     "docs/**.md",
     *(f"{folder}/**/README.md" for folder in ("examples", "mesosctl", "roles", "tests")),
     "roles/README.md",
+    "vagrant/README.md",
 ]
 exclude_patterns = [".venv", ".git", "build"]
 # The READMEs of single roles and packages are reached by links only, so they need no place in the navigation.
@@ -34,8 +35,9 @@ highlight_language = "text"
 smartquotes = False  # it would turn --yes into a dash
 
 html_theme = "furo"
-html_static_path = ["style.css"]
+html_static_path = ["style.css", "sidebar.js"]
 html_css_files = ["style.css"]
+html_js_files = ["sidebar.js"]
 html_copy_source = html_show_copyright = html_use_index = False
 
 
