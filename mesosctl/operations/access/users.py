@@ -178,7 +178,7 @@ def _require_level_enforcement(cluster: Cluster) -> None:
         raise RefusedError(
             "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
             fix="use mesos.authentication.credentials with ACLs "
-            "(see `mesosctl explain docs/security.md#give-a-framework-a-credential`)",
+            "(see `mesosctl explain docs/framework.md#give-a-framework-a-credential`)",
         )
     if cluster.secure is not True:
         raise RefusedError(f"{cluster.name} is not secured, so anyone can do anything", fix="run: mesosctl secure")

@@ -8,7 +8,7 @@ IDS = (
         "clusterd-system",
         meaning="The inventory selects Clusterd, a fork of Apache Mesos, but mesosctl knows no packages of it for the "
         "host's operating system.",
-        advice="Use a [system that has packages](../apache-mesos.md#install-clusterd), or set `distribution.mirror` "
+        advice="Use a [system that has packages](../distributions.md#install-clusterd), or set `distribution.mirror` "
         "to a "
         "repository with your own build.",
     ),

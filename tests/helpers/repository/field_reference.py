@@ -23,7 +23,6 @@ id: /shop/web
 instances: 2
 cpus: 0.1                             # reserved for each instance; the default is a whole core
 mem: 128                              # in MB
-networks: [{mode: container/bridge}]  # needed for portMappings
 container:
   docker: {image: "nginx:1.27"}
   portMappings: [{containerPort: 80}]

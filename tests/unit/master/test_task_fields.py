@@ -193,7 +193,7 @@ def page() -> str:
     return f"""\
 # Fields and flags of Mesos
 
-Use this page to check whether the [bundled runtime](../runtime.md) supports a field that your
+Use this page to check whether the [bundled runtime](../distributions.md) supports a field that your
 [framework](../framework.md) sends, or a flag that you use with Apache Mesos. For the fields of apps, pods and jobs, see
 [their own reference](fields.md).
 

@@ -18,7 +18,7 @@ PAGE = (ROOT / "docs" / "reference" / "timeouts.md").read_text()
 
 
 def test_no_long_timer_hides_in_a_number() -> None:
-    """A search for `_SECONDS` must find every long timer that the page has to list."""
+    """A search for `_SECONDS` must find every long timer."""
     literal = re.compile(r"(?:\.after|\.call_later|asyncio\.timeout|asyncio\.sleep)\((\d[\d_.]*)[,)]")
     long = [
         f"{path.relative_to(RUNTIME)}: {seconds}"
