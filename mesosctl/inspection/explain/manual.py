@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from mesosctl.errors import UsageError
+from mesosctl.inspection.explain.former_pages import FORMER_PAGES, FORMER_SECTIONS
 
 CONTENTS = "README.md"
 _INSTALLED_FOLDER = "share/doc/mesosctl"
@@ -29,6 +30,11 @@ def read(reference: str) -> str:
     name = name.removeprefix("../").removeprefix("docs").lstrip("/") or CONTENTS
     name = name if name.endswith(".md") else f"{name}.md"
 
+    if moved_section := FORMER_SECTIONS.get(f"{name}#{anchor}"):
+        return read(moved_section)
+    if successor := FORMER_PAGES.get(name):
+        return _read_successor(successor, anchor)
+
     folder = _find_folder()
     pages = {path.relative_to(folder).as_posix(): path for path in folder.glob("**/*.md")}
     # The reference pages link to each other without their folder.
@@ -39,6 +45,14 @@ def read(reference: str) -> str:
 
     text = page.read_text(encoding="utf-8")
     return _extract_section(text, anchor, name) if anchor else text
+
+
+def _read_successor(successor: str, anchor: str) -> str:
+    """Return the text that replaces a former page, or only the section `anchor` if the new page still has it."""
+    page = successor.partition("#")[0]
+    headings = _iter_headings(read(page).splitlines())
+    has_section = any(heading_anchor == anchor for _, _, heading_anchor in headings)
+    return read(f"{page}#{anchor}" if has_section else successor)
 
 
 def _extract_section(text: str, anchor: str, page_name: str) -> str:
