@@ -219,6 +219,7 @@ class Drain:
                 workloads.scale(marathon, current[id], instances, check=StartupCheck(is_move=True))
 
         for move in moving:
+            on_progress(f"{move.app}: waiting for its replacement; `mesosctl app show {move.app}` shows the progress")
             self._replace_tasks(marathon, plan.agent, move)
             on_progress(f"{move.app}: moved {plural(len(move.replaced), 'instance')}")
             for warning in _list_warnings(marathon, move.app, WarningCode.PORT_UNANSWERED):
