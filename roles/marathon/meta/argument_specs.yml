@@ -109,6 +109,18 @@ argument_specs:
             type: list
             description: 'Further host names under which browsers open the web UIs, such as that of a reverse
               proxy. Add the port unless it is 80 or 443. Example: C([marathon.example.com, "tools.example.com:8443"]).'
+          tasks:
+            type: dict
+            description: Keeps tasks from exhausting the processors, memory and disks of the bundled agents.
+            options:
+              pull_latest:
+                type: bool
+                description: 'Pull an image with the tag C(latest), or without a tag, again when a user
+                  deploys or restarts its app. Default from edition 3 on: C(true).'
+              volume_grace_period:
+                type: str
+                description: 'How long an app with a persistent volume may take to stop, unless it sets
+                  C(taskKillGracePeriodSeconds). Default from edition 3 on: C("60secs"). Example: C(60secs).'
           limits:
             type: dict
             description: Limits on the open files and processes of the cluster's services.

@@ -47,7 +47,7 @@ READ_BY = {
     "mesos_names": f"{_OF_BALANCERS} names mesos.agent.port unmanaged_files",
     "mesos_agent": f"{_OF_MESOS} hosts_file host_settings volume_retention tasks names docker.logins "
     "mesos.quick_detection mesos.master.port mesos.agent marathon.port firewall task_ports",
-    "marathon": f"{_OF_MESOS} java marathon",
+    "marathon": f"{_OF_MESOS} java marathon tasks.pull_latest tasks.volume_grace_period",
     "mesos_ingress": f"{_OF_BALANCERS} optional_roles ingress ssh.port monitoring.node_port",
     "monitoring": "defaults secure bundle hardening.protect_monitoring monitoring mesos.master.port mesos.agent.port "
     "marathon.port",

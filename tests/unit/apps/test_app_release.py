@@ -415,7 +415,7 @@ def test_app_commands_print_only_through_the_filter() -> None:
             has_variable_text = prints and not all(isinstance(text, ast.Constant) for text in node.args)
             if has_variable_text and "escape=True" not in map(ast.unparse, node.keywords):
                 unfiltered.append(file.name)
-    assert sorted(unfiltered) == ["apps.py", "logs.py"]
+    assert sorted(unfiltered) == ["apps.py"]
 
 
 def test_a_question_names_its_cluster_once() -> None:
