@@ -1,8 +1,8 @@
 """Generates the JSON Schemas (draft 2020-12) with which editors complete, explain and check definitions.
 
 A schema checks the names and the types of fields. It accepts whatever mesosctl reads from a file: `null` for a field
-that is left out, enumerated values in any case, comments such as `_note`, and numbers where `env` needs text. Ranges,
-and rules that involve several fields, are left to `mesosctl app apply --dry-run`.
+that is left out, enumerated values in any case, comments such as `_note`, numbers where `env` needs text, and
+`${var.NAME}` for a number. Ranges, and rules that involve several fields, are left to `mesosctl app apply --dry-run`.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from mesosctl.definitions.files import GROUP_CONTENT_FIELDS
 from mesosctl.definitions.forms import ANY_NAME, Kind, get_form, list_alternatives
 from mesosctl.definitions.reference.apps import OLDER_APP_FIELDS
 from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields
+from mesosctl.definitions.variables import PLACEHOLDER_START
 from mesosctl.shared.marathon_model.admission import COMMENT_PREFIXES
 
 Schema = dict[str, Any]
@@ -98,6 +99,10 @@ def _make_value_schema(kind: Kind, value_type: types.Type, path: tuple[str, ...]
         json_types += schema.pop("type")
         keywords |= schema
 
+    if "string" not in json_types and {"integer", "number", "boolean"}.intersection(json_types):
+        advice = f"Expected: {' or '.join(json_types)}, or a variable such as {PLACEHOLDER_START}NAME}}"
+        json_types.append("string")
+        keywords |= {"pattern": re.escape(PLACEHOLDER_START), "patternErrorMessage": advice}
     if may_be_null:
         json_types.append("null")
     return {"type": json_types, **keywords}
