@@ -39,6 +39,7 @@ PROVIDED_OTHERWISE = {
     "curl": "rpm depends on it; elsewhere only asked about its proxy, if it is there",
     "wget": "only asked about its proxy, if it is there",
     "flock": "without it, an unpacked release is merely not warmed up",
+    "hostname": "only a fallback until `ip` is installed",
     "perl": "probes fall back on Python",
     "gpg": "without it, an expired key of an rpm repository is not renewed, as the manual says",
     "git": "only asked about its proxy, if it is there",

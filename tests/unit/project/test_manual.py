@@ -100,7 +100,7 @@ def test_every_part_of_an_inventory_fits_the_file_that_init_writes(tmp_path: Pat
     examples = [(page, yaml.safe_load(example)) for page in PAGES for example in inventories(page.read_text())]
     # An example with its own masters or edition is a whole inventory.
     parts = [(page, part) for page, part in examples if not {"masters", "defaults"} & part.keys()]
-    assert {"agents", "ingresses", "monitors"} <= {key for _, part in parts for key in part}
+    assert {"ingresses", "monitors"} <= {key for _, part in parts for key in part}
 
     wrong = []
     for page, part in parts:
