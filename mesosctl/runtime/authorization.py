@@ -1,9 +1,9 @@
 """Decides what a caller of the HTTP API may do on a master or an agent.
 
 Two things restrict a caller, and `Permit` combines them. The first is the kind of account with which the caller has
-logged in: for example `admin`, `deploy` or `read` (see `rights.py`). The code calls an account a "login". The second is
-the access control lists (ACLs) in the flag `acls`, which this module parses. ACLs work as in Apache Mesos' local
-authorizer (docs/authorization.md in Mesos).
+logged in: for example `admin`, `deploy` or `read` (see `rights.py`). The second is the access control lists (ACLs) in
+the flag `acls`, which this module parses. ACLs work as in Apache Mesos' local authorizer (docs/authorization.md in
+Mesos).
 
 The flag has a list of rules for each action. A rule has two sides: the principals (the callers), and the objects of the
 action, such as `roles` or `users`. Each side is either a list of values, or one of the special types ANY and NONE. In a

@@ -1,7 +1,6 @@
 """The HTTP routes and operator API calls that each kind of login may use on masters and agents.
 
-Every login (a user name with a password) has a kind, such as `admin`, `deploy` or `read`. An `admin` may use
-everything. The other kinds may use only what `RIGHTS` lists for them.
+An `admin` may use everything. The other kinds may use only what `RIGHTS` lists for them.
 
 A bare path, such as `/quota`, permits only requests that read. Any other request must be listed with its method, as in
 `POST /api/v1`. All calls of Mesos' operator API share that one route, so the permitted call types are listed too.

@@ -2,9 +2,6 @@
 
 `make_authorized_view` hides the frameworks, executors and tasks that the access control lists (ACLs) do not let the
 caller see. The `check_…` functions decide which containers the caller may use or launch.
-
-A caller is either a user who has logged in, or an executor. For an executor, `caller.container_id` is the id of the
-executor's own container. For a user, that field is not set.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Defines and writes the agent's checkpoint: the files in `work_dir/meta` from which a restarted agent recovers.
 
 The layout follows Apache Mesos (src/slave/paths.hpp), but the files are encoded as JSON. Files that are marked with *
-do not exist in Mesos. A "run" is one start of an executor, in one container.
+do not exist in Mesos.
 
     boot_id
     starts *                                    how often the agent has started, and the version of the file format

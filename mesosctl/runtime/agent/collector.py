@@ -1,8 +1,7 @@
 """The agent's garbage collector, which frees space on disks that fill up.
 
-Each part of the agent that keeps files, such as the download cache, is an `Owner` (see `garbage.py`). An owner lists
-its "garbage": the items that could be deleted. Owners delete expired items themselves, but only this collector deletes
-anything for lack of space.
+Each `Owner` (see `garbage.py`) deletes its expired items itself, but only this collector deletes anything for lack of
+space.
 
 The "headroom" is the fraction of each disk that should stay free. A disk's `Pressure` rises as the disk fills:
 
@@ -19,10 +18,9 @@ miss least. It deletes an item only while the item's disk is under enough pressu
     recent sandboxes, Docker's anonymous volumes, the trash         SHORT
     trash that is less than a day old                               FULL
 
-The "trash" is the data of destroyed persistent volumes. The items in the last two rows are "valuable". Even under
-enough pressure, they are kept in two cases. The first case is that deleting all of them would not lower the pressure,
-because other programs have filled the disk. The second case is that Docker or a framework has yet to say whether
-something cheaper can be deleted.
+The items in the last two rows are "valuable". Even under enough pressure, they are kept in two cases. The first case is
+that deleting all of them would not lower the pressure, because other programs have filled the disk. The second case is
+that Docker or a framework has yet to say whether something cheaper can be deleted.
 
 In the code, a disk is given either by a "place", which is any directory on the disk, or by its "device" number
 (`st_dev`).

@@ -3,8 +3,8 @@
 The `Agent` in `core.py` makes decisions without doing any I/O. It acts through the interface `AgentEffects`, and
 `Containers` is the real implementation of that interface.
 
-`Containers` passes each container to a containerizer. The containerizer `mesos` runs plain processes, and `docker` uses
-the Docker engine. `Containers` then tells the `Agent` when the container has started, failed or exited.
+`Containers` passes each container to a containerizer. `Containers` then tells the `Agent` when the container has
+started, failed or exited.
 """
 
 from __future__ import annotations

@@ -4,12 +4,8 @@
 synchronous and does no I/O. It acts through `AgentEffects`, and gets the time from a `Clock`.
 
 The behaviour follows Apache Mesos (src/slave/slave.cpp). A message that comes too early is queued, and a message that
-comes too late is dropped. Every accepted task eventually gets a terminal status. If the agent ends a task itself, an
-`Ending` holds the reason and the message for that status.
-
-The "claimed" resources are the total that the agent reports when it registers with the master. They normally equal the
-real resources of the machine. But tasks and reservations may hold more than the machine has, for example after memory
-was removed. The agent then claims the larger amount (see `capacity.py`).
+comes too late is dropped. Every accepted task eventually gets a terminal status. `capacity.py` explains the "claimed"
+resources.
 """
 
 from __future__ import annotations

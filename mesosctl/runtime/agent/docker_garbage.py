@@ -2,9 +2,6 @@
 
 The candidates are the finished containers that this agent created, and the images that it pulled and no longer needs.
 Each candidate is reported as a `Garbage` (see `garbage.py`), and the collector decides whether to delete it.
-
-A `Garbage` with `remove=None` means "we do not know yet whether this is needed". It makes the collector wait, instead
-of deleting more valuable data.
 """
 
 from __future__ import annotations

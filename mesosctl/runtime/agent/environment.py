@@ -137,7 +137,6 @@ def make_executor_environment(
     # TLS, because the agent recognizes connections from its own executors (see `own_executors.py`).
     may_use_tls = executor.is_built_in or runs_in_docker(executor.info.container)
     if may_use_tls and (tls_variables := executor_variables(inherited)):
-        # `TLS_FILE_VARIABLE` names the file from which the executor can read the current TLS variables later.
         from_agent |= {**tls_variables, HOSTNAME_VARIABLE: agent.hostname, TLS_FILE_VARIABLE: agent.tls_file}
 
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}

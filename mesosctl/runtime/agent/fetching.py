@@ -2,7 +2,7 @@
 
 The download itself is done by the "fetcher process" (`mesosctl.runtime.fetcher`), which runs as the task's user. That
 process gets its instructions as a `Plan`, with an `Item` for each URI. The agent starts the process through the fork
-server, a helper that starts processes quickly.
+server.
 
 The cache holds whole files, separately for each Unix user, and is emptied when the agent starts. When the cache is
 full, the least recently used file is deleted first. If somebody has deleted or changed a cached file, the file is
@@ -125,7 +125,6 @@ class Fetcher:
         entries_in_use: list[_Entry] = []
         try:
             items = [await self._plan_item(uri, destination, entries_in_use, download) for uri in uris]
-            # `WORKING_DIRECTORY` is the working directory of the fetcher process, which is the sandbox.
             await self._run_fetcher(destination, WORKING_DIRECTORY, items, destination.container_id, download)
         except BaseException:
             self._failed += 1

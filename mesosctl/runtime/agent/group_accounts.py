@@ -1,8 +1,7 @@
 """Creates a Linux account for each Marathon group when the group's first task arrives on this host.
 
-A Marathon group is a folder of apps, such as `/shop`. The flag `--group_users` names an account that all groups share.
-In this file, the parameter `shared` holds that name. If the shared account is `mesos-task`, the group `/shop` gets the
-account `mesos-task-shop`.
+The flag `--group_users` names an account that all groups share. In this file, the parameter `shared` holds that name.
+If the shared account is `mesos-task`, the group `/shop` gets the account `mesos-task-shop`.
 
 The accounts cannot be created when the host is installed, because groups come and go through Marathon's API. Tasks need
 real accounts, since many programs, such as PostgreSQL, refuse to run under a uid without a name.

@@ -168,8 +168,7 @@ async def run(flags: AgentFlags) -> None:
     def metrics() -> dict[str, float]:
         return containers.metrics() | sandboxes.metrics() | recovery_metrics
 
-    # Start the HTTP server. `RecoveryGate` is a middleware that rejects or delays requests until the agent has
-    # recovered.
+    # Start the HTTP server.
     gate = RecoveryGate(ROUTE_PREFIX)
     routes = make_routes(
         agent,

@@ -115,9 +115,9 @@ def _cpu_seconds(used: ResourceStatistics | None) -> float | None:
 def _read_cpu_ticks() -> tuple[int, int]:
     """Return the host's busy CPU time and its total CPU time since boot, both in clock ticks."""
     with open("/proc/stat") as file:
-        # The first line has the sums for all processors. `others` are irq, softirq and steal.
-        user, nice, system, idle, waiting, *others = map(int, file.readline().split()[1:9])
-    busy = user + nice + system + sum(others)
+        # The first line has the sums for all processors.
+        user, nice, system, idle, waiting, *irq_softirq_steal = map(int, file.readline().split()[1:9])
+    busy = user + nice + system + sum(irq_softirq_steal)
     return busy, busy + idle + waiting
 
 

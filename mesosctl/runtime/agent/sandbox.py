@@ -66,7 +66,6 @@ def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iter
     """
     os.makedirs(sandbox, exist_ok=True)
     with directory_in_sandbox(sandbox, str(path.relative_to(sandbox)), create=True) as directory:
-        # `ids` has the owner's uid and gid. It is empty if there is no `owner`, or if that is the agent's own user.
         if ids := build_user_arguments(owner):
             os.chown(directory, ids["user"], ids["group"])
         yield directory

@@ -1,7 +1,5 @@
 """Deletes the sandboxes (working directories) of containers that ended long ago, together with their checkpoints.
 
-A container's "checkpoint" is the files in `work_dir/meta` from which a restarted agent learns about the container.
-
 When a container ends, the agent sets the modification time of its sandbox. The sandbox expires when that time is longer
 ago than the flag `gc_delay`. The garbage collector (`collector.py`) deletes a sandbox sooner if the disk needs the
 space.

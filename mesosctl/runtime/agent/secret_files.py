@@ -63,7 +63,6 @@ class SecretFiles:
                 if for_docker:
                     os.fchmod(file.fileno(), 0o444)
                 elif ids := build_user_arguments(user):
-                    # `ids` has the user's uid and gid. It is empty if the task runs as the agent's own user.
                     os.fchown(file.fileno(), ids["user"], ids["group"])
             files[volume.container_path] = str(path)
         return files

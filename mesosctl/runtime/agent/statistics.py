@@ -55,7 +55,6 @@ class SharedUsage:
 async def collect_statistics(executors: Sequence[ExecutorRecord], usage: Usage) -> list[ResourceStatistics]:
     """Return the usage and the limits of each executor's container, in the order of `executors`."""
     used = await usage(executors)
-    # `map_in_turns` is like `map`, but lets the event loop do other work between the items.
     return await map_in_turns(lambda executor: _add_limits(executor, used[executor.container_id]), executors)
 
 

@@ -83,7 +83,6 @@ def deliver_rescued_data(work_dir: str, resources: Iterable[Resource]) -> None:
 def _find_last_uses(state: RecoveredState) -> Iterable[_LastUse]:
     """Return the most recent use of each persistent volume that still exists."""
     existing_keys = {volume_key(resource) for resource in state.resources if is_volume(resource)}
-    # A "run" is one container of an executor. `run.run` holds the stored details, such as its sandbox and launch time.
     runs = [run for framework in state.frameworks for run in framework.runs]
     runs.sort(key=lambda run: run.run.launched_at)
 

@@ -2,7 +2,7 @@
 
 The `Agent` in `core.py` decides which changes to make. Each change is checkpointed (stored on disk), counted for the
 metrics, and sent to the scheduler as a status update. `updates.py` resends an update until the scheduler acknowledges
-it. If the agent creates a status itself, an `Ending` holds the reason and the message.
+it.
 
 To "retire" a record is to move it to a history of completed records. An executor is retired once its container is gone
 and all updates of its tasks have been acknowledged. A framework is retired once it has no executors left.

@@ -1,8 +1,7 @@
 """The agent's trash, which keeps the data of destroyed persistent volumes for a while, so that it can be restored.
 
 The trash has one "entry" for each destroyed volume. An entry consists of a small record file and the volume's data. The
-data stays on the disk where the volume was. Mesos has two kinds of additional disks. A PATH disk is a directory that
-several volumes share. A MOUNT disk is a file system that one volume occupies as a whole.
+data stays on the disk where the volume was.
 
     WORK_DIR/volumes/trash/ID.STATE     the record; the suffix is the `EntryState`
     DISK/volumes/trash/ID/              the data; DISK is the agent's work directory, or the root of a PATH disk

@@ -2,9 +2,6 @@
 
 The field names are the same as in Apache Mesos. The HTTP handlers in `endpoints.py` call these functions. A function
 whose name ends in `_view` returns one part of a response.
-
-`LazyList(view, items)` stands for a long list. It calls `view` on each item only while the response is being written,
-so that a large response does not block the agent.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """The agent's HTTP routes for listing persistent volumes, and for restoring or deleting the volumes in its trash.
 
-The trash (`trash.py`) keeps the data of each destroyed volume for a while, as an "entry".
-
     GET  /volumes[?measure=true]    the volumes and the entries of the trash, optionally with their sizes
     GET  /set-aside                 the volumes that cannot be used, and the resources that the agent is short of
     POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
@@ -12,8 +10,7 @@ To import data into a volume, a client posts to `/trash/receive`, and writes the
 host. The client then restores the returned entry into the volume.
 
 The routes obey Mesos' access control lists. A caller needs `view_roles` to see a volume, `destroy_volumes` to remove a
-volume's data, and `create_volumes` to put data into a volume. A `Permit` checks these rights for one caller. A raised
-`Refusal` becomes an HTTP error response.
+volume's data, and `create_volumes` to put data into a volume.
 """
 
 from __future__ import annotations

@@ -1,15 +1,14 @@
 """Creates, destroys and restores the persistent volumes of an agent.
 
-The data of a destroyed volume is moved to the trash (`trash.py`), where it is an "entry". This module deletes an entry
-when it expires, or when the agent's garbage collector needs the space. To restore an entry, an operator gives it a
-"claim", which is the prefix of a volume's id. The next volume whose id has that prefix starts with the entry's data.
+The data of a destroyed volume is moved to the trash (`trash.py`). This module deletes an entry when it expires, or when
+the agent's garbage collector needs the space.
 
 When the master changes the volumes, the agent takes the following steps. Each method gets the agent's resources from
 `before` and `after` the change. This order lets a restarted agent finish an interrupted change.
 
 1. `record_destroyed` records which volumes will be destroyed.
 2. `prepare` creates the new volumes.
-3. The agent writes the new resources to its checkpoint, the state that it keeps on disk.
+3. The agent writes the new resources to its checkpoint.
 4. `finish_changes` moves the data into and out of the trash.
 """
 
@@ -238,7 +237,6 @@ def _get_garbage_kind(entry: Entry) -> Kind:
     # An entry that is already marked for deletion is worthless, so it gets the least valuable kind.
     if entry.state is EntryState.PURGING:
         return Kind.CACHED_FILE
-    # `WAITING_DATA` is the most valuable kind: an operator has asked to restore this data.
     return Kind.WAITING_DATA if entry.record.claim else Kind.TRASH
 
 

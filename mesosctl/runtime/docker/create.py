@@ -317,12 +317,11 @@ def build_limits(settings: ContainerSettings, cpus_limit: float | None = None, m
     elif cpus > 0:
         limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * cpus), MIN_CPU_SHARES)
 
-    # `ceiling` is the hard limit in CPUs. The task's own limit takes precedence. Otherwise, `enable_cfs` turns the
-    # requested CPUs into a limit.
-    default_ceiling = settings.cpus if settings.enable_cfs else math.inf
-    ceiling = default_ceiling if cpus_limit is None else cpus_limit
-    if 0 < ceiling < math.inf:
-        quota = max(int(CFS_PERIOD_MICROSECONDS * ceiling), MIN_CFS_QUOTA_MICROSECONDS)
+    # The task's own limit takes precedence. Otherwise, `enable_cfs` turns the requested CPUs into a limit.
+    default_max_cpus = settings.cpus if settings.enable_cfs else math.inf
+    max_cpus = default_max_cpus if cpus_limit is None else cpus_limit
+    if 0 < max_cpus < math.inf:
+        quota = max(int(CFS_PERIOD_MICROSECONDS * max_cpus), MIN_CFS_QUOTA_MICROSECONDS)
         limits |= {"CpuPeriod": CFS_PERIOD_MICROSECONDS, "CpuQuota": quota}
 
     memory = mem_limit if mem_limit is not None else settings.mem

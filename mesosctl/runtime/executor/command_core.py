@@ -3,9 +3,6 @@
 `CommandExecutor` is told about the agent's events, and about the start and exit of the task's command. It responds with
 status updates and signals. It is synchronous and does no I/O itself, but acts through `CommandEffects`. The module
 `command` implements those effects for a process, and the module `docker` implements them for a container.
-
-`TaskLife` tracks the task's state and carries out a kill. `Reports` sends the status updates, and keeps them until the
-agent acknowledges them.
 """
 
 from __future__ import annotations

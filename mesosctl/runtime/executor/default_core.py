@@ -4,7 +4,6 @@ As in Apache Mesos (src/launcher/default_executor.cpp), a group is launched comp
 or is killed, the rest of its group is killed, while other groups continue. The executor exits when no task is left.
 
 This module is synchronous and does no I/O. It acts through `DefaultEffects`, which the module `default` implements.
-`Reports` sends the status updates, and keeps them until the agent acknowledges them.
 """
 
 from __future__ import annotations

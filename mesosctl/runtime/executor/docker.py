@@ -152,8 +152,7 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     settings = _read_container_settings(environment)
     info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR_VARIABLE].encode())
     command = info.command or CommandInfo(shell=False)
-    # The custom executor needs Mesos' variables to reach the agent. `mapped_sandbox` is the sandbox's path inside the
-    # container.
+    # The custom executor needs Mesos' variables to reach the agent.
     variables = {name: value for name, value in environment.items() if name.startswith(("MESOS_", "LIBPROCESS_"))}
     variables["MESOS_DIRECTORY"] = settings.mapped_sandbox
     assert info.container is not None

@@ -1,12 +1,10 @@
 """Lists the flags and isolators of Apache Mesos' agent that mesosctl's agent accepts but ignores, with the reasons.
 
-Because they are accepted, an agent can start with an existing configuration. Two functions declare them:
+Because they are accepted, an agent can start with an existing configuration.
 
-- `declare_harmless(...)` is for flags whose absence changes nothing that the user relies on.
-- `declare_unsupported(...)` is for flags that ask for something that mesosctl's agent does not do.
-
-Both functions take the reason first, which the agent shows in a warning. Flags without a default follow as strings, and
-flags with a default as keyword arguments. The form `*("a", "b")` only makes the formatter keep names on one line.
+`declare_harmless` and `declare_unsupported` take the reason first, which the agent shows in a warning. Flags without a
+default follow as strings, and flags with a default as keyword arguments. The form `*("a", "b")` only makes the
+formatter keep names on one line.
 """
 
 from __future__ import annotations

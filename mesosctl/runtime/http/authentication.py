@@ -4,8 +4,7 @@ As in Apache Mesos, each route belongs to a realm, such as `readonly` or `schedu
 realms require authentication. Public routes have no realm. The default realm is `readwrite`, so a new route is
 protected. Only administrators may use a route of that realm, unless the module `rights` opens the route to other users.
 
-A `Permit` holds what one caller may do, according to the account's rights and the access control lists. Handlers get
-the caller's permit from `permit_of`, and the caller from `principal_of`.
+Handlers get the caller's permit from `permit_of`, and the caller from `principal_of`.
 """
 
 from __future__ import annotations

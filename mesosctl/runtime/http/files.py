@@ -6,9 +6,6 @@ after all symbolic links are resolved. Behaviour and messages follow Apache Meso
 
 A task could replace a path with a symbolic link just after the path was checked. So files and directories are opened
 with the `…_in_sandbox` helpers, which follow no links.
-
-A `Permit` holds the caller's permissions. The default, `ANYTHING`, allows everything. A `Refusal` becomes an HTTP error
-response.
 """
 
 from __future__ import annotations

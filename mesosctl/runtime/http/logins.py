@@ -1,10 +1,7 @@
 """Checks the user name and password of HTTP basic authentication (RFC 7617) for the master, the agent and Marathon.
 
-A "login" is a user account. It has a name, password hashes, and a kind such as `admin` that determines its rights.
 Logins have two sources. One is the file given by `--logins`, which is read again when it changes. The other is Mesos'
 and Marathon's own flags for clear-text passwords. When a login is revoked, its open connections are closed.
-
-A hash is called "slow" if it has so many rounds that checking it takes noticeable time.
 """
 
 from __future__ import annotations

@@ -4,8 +4,7 @@ A client posts a `Call` message, and gets either a `Response` message or only an
 audits and authorizes a call, and encodes its response. `make_common_handlers` implements the calls that both servers
 have: health, flags, version, metrics, logging and files.
 
-A call's arguments are in a field named after the call's type: `read_file` for READ_FILE. A `Permit` holds the caller's
-permissions, and a `Refusal` becomes an HTTP error response.
+A call's arguments are in a field named after the call's type: `read_file` for READ_FILE.
 """
 
 from __future__ import annotations

@@ -96,7 +96,6 @@ def create_site(
     # recognizes them by a connection's first line. It passes their messages to `receive`, and hands every other
     # connection to the HTTP server.
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
-    # `plain_too` is the setting that lets every client use plain HTTP on a TLS port.
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain
     return ListeningPort(runner, protocol, (ip, port), connections, tls.server if tls else None, plain)
 

@@ -1,4 +1,6 @@
-"""The ingress controller, which runs HAProxy as the reverse proxy for Marathon's apps and keeps it up to date.
+"""The ingress controller, which configures HAProxy as the reverse proxy for Marathon's apps and keeps it up to date.
+
+On a cluster's hosts, HAProxy runs in a systemd unit of its own (see `balancing/units.py`).
 
 `feed` follows Marathon's `/v2/ingress`, which lists a "route" for each published port of an app. `planner` decides
 which routes can be served, and `certificate_list` chooses their certificates. `configuration` turns that plan into an

@@ -1,11 +1,7 @@
 """Renders the ingress's configuration file for HAProxy 2.4 and later.
 
-The ingress is the reverse proxy in front of Marathon's apps. It consists of HAProxy and of a Python process, the
-"controller", which runs HAProxy. The controller tests the proxy by sending it requests, which are called "probes".
-
-A "route" is one published port of an app, and becomes one HAProxy backend. Clients reach a route by host name on the
-HTTP and HTTPS ports, or at a "service port" that belongs to this route alone. A route's settings were already checked
-to contain only harmless characters, so they are inserted into the configuration without escaping.
+Each route becomes one HAProxy backend. A route's settings were already checked to contain only harmless characters, so
+they are inserted into the configuration without escaping.
 
 The frontends only identify the client and choose a backend. All access restrictions are in the backend, so that they
 apply whichever frontend a request comes through. The frontends pass on what they know in these variables:
@@ -13,7 +9,7 @@ apply whichever frontend a request comes through. The frontends pass on what the
     txn.internal  set if the client is in one of the internal networks
     txn.scheme    the scheme that the client used, http or https
     txn.host      the requested host name; not set at service ports
-    txn.probe     set if the request is a probe
+    txn.probe     set if the request is a probe, which the controller sends to test the proxy
 """
 
 from __future__ import annotations
@@ -267,7 +263,6 @@ def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
         yield from (f"  acl proxied var(sess.peer) -m ip {network}" for network in policy.trusted_proxies)
         # Each proxy appends its sender's address to X-Forwarded-For. Walk back through that header from its end. An
         # address is believed only if the connection's peer and all later addresses are trusted proxies.
-        # `trusted_so_far` is that condition.
         trusted_so_far = "proxied"
         for hop in range(1, _MAX_PROXY_HOPS + 1):
             sender = f"req.hdr_ip(x-forwarded-for,-{hop})"

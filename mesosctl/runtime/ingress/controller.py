@@ -1,8 +1,6 @@
 """The main loop of the ingress, the HAProxy in front of Marathon's apps.
 
-The controller keeps HAProxy's configuration up to date with Marathon's routes and with the settings file. HAProxy
-serves each route with one backend. A backend has a fixed number of `server` lines, called "slots". A slot either holds
-a task's address or is free.
+The controller keeps HAProxy's configuration up to date with Marathon's routes and with the settings file.
 
 In each round, the controller makes a plan of what to serve. If only tasks have changed, the controller updates the
 slots through HAProxy's runtime API. Otherwise it has HAProxy check and load a new configuration. Finally it tests the

@@ -1,7 +1,5 @@
 """Gets the routes that the ingress must serve, by long-polling `/v2/ingress` on any of Marathon's hosts.
 
-`route_key` identifies a route as "app:port index".
-
 Each response has a digest of the routes. The next request sends the digest back, and Marathon delays its response until
 the routes have changed.
 

@@ -1,14 +1,11 @@
 """Tests what the ingress's HAProxy is serving, and turns the results into reports for Marathon and `mesosctl status`.
 
-The `ProxyPlan` describes what HAProxy currently serves.
-
 After each change of the plan, two kinds of tests run in the background:
 
 - Each host name is requested from HAProxy, to check that it gets the right certificate and backend.
 - This host connects to each task, to check that the task is reachable.
 
-A failed test becomes a `RouteFault`, which says why a route or a part of it is not served. The plan has faults of its
-own, such as an occupied port.
+A failed test becomes a `RouteFault`. The plan has faults of its own, such as an occupied port.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
 """Decides what the ingress's HAProxy serves, from Marathon's routes and the host's settings.
 
-A "route" is one published port of an app. Clients reach it by its host names at the "web ports" (HTTP and HTTPS), or at
-its own "service port". Each route gets a backend, whose "slots" are the `server` lines with its tasks.
-
 Some things cannot be served: a port that is in use or not allowed, or a route or certificate that HAProxy refuses.
-These are left out of the plan and reported, so that everything else still works. The plan lists the problems of single
-routes in `faults`, and all other problems in `troubles`.
+These are left out of the plan and reported, so that everything else still works.
 """
 
 from __future__ import annotations
@@ -107,8 +103,6 @@ class Planner:
         The returned route is a copy without tasks. If the service port is unavailable, the copy has no service port
         either. If HAProxy refuses the route altogether, None is returned in place of the route.
         """
-        # `route_with_own_claims` is the route, minus any host names and port that the backend of another app in the
-        # deployment group serves.
         servable = _replace(member.route_with_own_claims, instances=0, upstreams=())
         faults = []
         if member.route.port and (fault := self._find_port_fault(settings, member.route.port, own_ports)):

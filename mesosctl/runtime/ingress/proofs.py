@@ -1,7 +1,5 @@
 """Tests the ingress's host names as a client would, with a TLS handshake and a request to the running HAProxy.
 
-`route_key` identifies a route as "app:port index".
-
 Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the ingress checks that
 every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task is
 disturbed. The command `mesos-ingress --probe` goes further, and also reaches one task behind each name.

@@ -1,4 +1,4 @@
-"""The settings of the ingress controller, which runs HAProxy for Marathon's apps, and the functions that read them.
+"""The settings of the ingress controller, and the functions that read them.
 
 `mesosctl bootstrap` writes three JSON files: the settings, `policy.json` and `identity.json`. The controller reads them
 again while it runs, so a change needs no restart.

@@ -1,8 +1,5 @@
 """Reads the messages that libmesos' drivers send to the HTTP port of a master or an agent.
 
-A driver is the part of Apache's C++ library through which older schedulers and executors talk to Mesos. Its protocol is
-called libprocess.
-
 A libprocess message is an HTTP request. But the sender does not wait for responses, and may close the connection right
 after its last message. An ordinary HTTP server would then drop the requests that it has not handled yet. So `FirstLine`
 looks at the first line of each connection. If that line begins a libprocess message, an `Inbox` reads the connection to

@@ -1,8 +1,5 @@
 """The outgoing connection from a master or an agent to a libmesos driver.
 
-A driver is the part of Apache's C++ library through which older schedulers and executors talk to Mesos. In its
-protocol, libprocess, each message is an HTTP request, and each party has an address (a `Pid`) of the form `id@ip:port`.
-
 Messages travel over a connection in one direction only. The driver's own messages arrive on another connection, which
 the module `inbox` reads.
 """

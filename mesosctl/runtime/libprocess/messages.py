@@ -1,11 +1,9 @@
 """The protobuf messages that the drivers in Apache's libmesos exchange with masters and agents.
 
-A driver is the part of that C++ library through which an older scheduler or executor talks to Mesos. This module
-defines only the messages that are not also part of Mesos' HTTP APIs.
+This module defines only the messages that are not also part of Mesos' HTTP APIs.
 
 The number in each annotation is the protobuf field number. The field numbers and the class names must be the same as in
-libmesos, because a message's class name is sent as its type. A `pid` is the address of a driver, master or agent, in
-the form `id@ip:port`.
+libmesos, because a message's class name is sent as its type.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 An agent asks by sending a list of images in a framework message (see `runtime.needed_images`). An image is needed if an
 app, a pod or a job uses it now. The previous image of each app or pod is needed too: for an app that went from `web:1`
 to `web:2`, both are kept.
-
-A "spec" is the definition of an app or a pod, and the "archive" keeps the earlier versions of the specs.
 """
 
 from __future__ import annotations
@@ -65,7 +63,6 @@ class NeededImages:
             for id in progress.deployment.affected:
                 needed.update(*(_list_images(instance.app) for instance in self._marathon.instances(id)))
 
-        # `request.question` is an id, which lets the agent match the answer to its request.
         return msgspec.json.encode(needed_images.ImageList(request.question, request.images & needed))
 
     def _find_previous_images(self, spec: RunSpec) -> frozenset[str]:

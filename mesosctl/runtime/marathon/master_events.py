@@ -95,7 +95,6 @@ async def _handle_subscribed(event: Event.Subscribed, scheduler: Scheduler, cont
     The function waits until the id is stored. Otherwise tasks could be launched under an id that Marathon forgets in a
     restart.
     """
-    # The writer changes Marathon's store. `writer.archive` is an in-memory copy of the stored data.
     writer = context.writer
     framework_id = event.framework_id.value
     is_new = writer.archive.framework_id != framework_id

@@ -1,11 +1,7 @@
 """Marathon's main program, which builds its parts from the flags and runs them.
 
 Every Marathon serves the REST API and takes part in the leader election. The Marathon that is elected loads the stored
-state, subscribes to the Mesos master, and starts the "core". The core is the class `Marathon`, which keeps the apps
-running. The other Marathons forward their requests to the leader.
-
-The core does no I/O itself, but calls `Effects` for that. The `Writer` stores the core's state, and `writer.archive` is
-an in-memory copy of the stored data. `Context` holds the objects that the API's handlers use.
+state, subscribes to the Mesos master, and starts the "core". The other Marathons forward their requests to the leader.
 """
 
 from __future__ import annotations

@@ -26,7 +26,6 @@ def load_marathon_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> t
     two cases: if HTTP is disabled, or if the environment allows TLS and plain HTTP on the same port.
     """
     environment_client = tls.load_client_tls(environment)
-    # `downgrades` is LIBPROCESS_SSL_SUPPORT_DOWNGRADE. If it is set, one port accepts both TLS and plain HTTP.
     plain_too = environment_client is not None and environment_client.downgrades
 
     path, password = flags.ssl_keystore_path, flags.ssl_keystore_password

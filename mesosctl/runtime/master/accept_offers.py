@@ -3,8 +3,7 @@
 An ACCEPT names offers from one agent, and lists operations on the offered resources: launching tasks, reserving
 resources, creating volumes and so on. `OfferAcceptor` validates and performs the operations in order. Throughout this
 module, the variable `left` holds the offered resources that the operations have not used so far. Whatever is left at
-the end is returned to the allocator, which decides on future offers. A task that cannot be launched gets a status
-update that explains why.
+the end is returned to the allocator. A task that cannot be launched gets a status update that explains why.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The two kinds of output of the Mesos master's core, the class `Master`, which does no I/O itself.
 
 An `Action` is I/O that the core asks for: sending a message, closing a stream, probing a host, or writing to the
-registry. The registry is the master's durable storage. `server.py` carries the actions out in order. A `stream` is the
-id of a long-lived connection to a scheduler or an agent.
+registry. `server.py` carries the actions out in order.
 
 A `Change` is an event in the cluster that is reported to the subscribers of the operator API.
 """

@@ -69,8 +69,7 @@ def agent_proxy_routes(server: Server, tls: Client | None, *, delegates: bool) -
         headers: dict[str, str] = {
             name: request.headers[name] for name in _FORWARDED_REQUEST_HEADERS if name in request.headers
         }
-        # `login` is the authenticated user. `key` signs the tokens for this agent. Each connection of an agent to the
-        # master has its own key, and `agent.stream` is the id of that connection.
+        # Each connection of an agent to the master has its own key, and `agent.stream` is the id of that connection.
         login = login_of(request)
         key = server.delegation_keys.get(agent.stream or "")
         if delegates and login and key:

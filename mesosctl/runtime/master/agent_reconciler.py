@@ -7,8 +7,8 @@ a failover to a new master, or when an unreachable agent returns.
 A new master also does not know the tasks and frameworks that ended before the failover. Each agent remembers its ended
 tasks and frameworks, and reports them in a separate message, the agent's *history*.
 
-The allocator, which decides on offers, is told about the agent only after this reconciliation. So no resources must be
-returned to the allocator yet. That is why tasks and executors are removed with `recover=False`.
+The allocator is told about the agent only after this reconciliation. So no resources must be returned to the allocator
+yet. That is why tasks and executors are removed with `recover=False`.
 """
 
 from __future__ import annotations
@@ -187,7 +187,6 @@ class AgentReconciler:
 
         The master's usual limits apply: `max_completed_frameworks` and `max_completed_tasks_per_framework`.
         """
-        # `over` lists the frameworks that a master has shut down.
         for info in message.over:
             self._frameworks.recover_completed(info)
 

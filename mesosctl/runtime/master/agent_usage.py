@@ -40,8 +40,7 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
     async def fetch_usage(request: web.Request, agent: RegisteredAgent) -> object:
         """Return an agent's usage as raw JSON, or None if it gives no valid answer in time."""
         headers: dict[str, str] = {}
-        # `login` is the authenticated caller. `key` signs the tokens for this agent. Each connection of an agent to the
-        # master has its own key, and `agent.stream` is the id of that connection.
+        # Each connection of an agent to the master has its own key, and `agent.stream` is the id of that connection.
         login = login_of(request)
         key = server.delegation_keys.get(agent.stream or "")
         if login and key:

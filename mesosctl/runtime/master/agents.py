@@ -1,8 +1,7 @@
 """Manages the Mesos master's agents: registers them, pings them, marks them unreachable and removes them.
 
-`core.Master` passes the agents' messages here. An agent's *pid* is not a process id, but its address in the form
-`name@ip:port`. An *admission* is an accepted registration. A *departure* means that an agent is removed or marked
-unreachable.
+`core.Master` passes the agents' messages here. An *admission* is an accepted registration. A *departure* means that an
+agent is removed or marked unreachable.
 
 Each agent that the master knows is in one of four collections of `State`:
 
@@ -273,7 +272,6 @@ class Agents:
         # resources that these tasks are using.
         self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
-        # `withheld` lists the disks and ports that the agent wants kept out of offers for now.
         self._state.allocator.withhold(agent.id, message.withheld)
         for callback in self._state.admitted:
             callback(agent)

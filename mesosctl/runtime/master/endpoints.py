@@ -3,11 +3,7 @@
 The routes for schedulers and agents are in `server.py`.
 
 A *view* is a function that turns the master's state into the JSON of a read-only endpoint such as `/state`. Such
-endpoints are older than the operator API at `/api/v1`, and treat every HTTP method like GET. A view gets a `Permit`,
-which says what the requesting user may see.
-
-A view can return a long list as `LazyList(function, items)`. `function` is applied to the items only while the response
-is being encoded, in small batches, so that the master stays responsive.
+endpoints are older than the operator API at `/api/v1`, and treat every HTTP method like GET.
 """
 
 from __future__ import annotations

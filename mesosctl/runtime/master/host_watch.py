@@ -15,8 +15,8 @@ A firewall that drops probes looks like a lost host. So silence counts only if a
     it closed its connection    Only if its host has refused a probe since then, which shows that probes get through.
     missing after a failover    Only if the previous leader's probes reached it (`RegisteredAgent.answers_probes`).
 
-An agent is *missing* after a failover if it is in the registry, the master's durable storage, but has not registered
-with the new leading master yet. `State.recovered` holds these agents.
+An agent is *missing* after a failover if it is in the registry, but has not registered with the new leading master yet.
+`State.recovered` holds these agents.
 
 If many hosts are silent at once, the fault is probably with the network or this master. All these agents are then left
 to the usual timers. They stay there, even if most of them come back later and only a few remain silent.

@@ -1,8 +1,7 @@
 """Takes a Mesos master from candidate to leader, and ensures that only the leader answers for the cluster.
 
-The master waits to be elected in ZooKeeper. The elected master reads the registry (the durable state that earlier
-leaders stored), and starts to serve. A master that is not elected redirects requests to the leader (307), or answers
-503 if there is no leader.
+The master waits to be elected in ZooKeeper. The elected master reads the registry, and starts to serve. A master that
+is not elected redirects requests to the leader (307), or answers 503 if there is no leader.
 
 While a new leader reads the registry, it keeps the requests of agents and schedulers waiting instead of refusing them.
 A refused client would pause before its next try, which would delay the failover.

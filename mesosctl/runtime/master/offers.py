@@ -1,8 +1,7 @@
 """Turns the decisions of the Mesos master's allocator into offers to frameworks, and takes offers back.
 
-An *offer* is a set of one agent's free resources that one framework may use. To *allocate* an agent means to ask the
-allocator which frameworks get the agent's free resources. The allocator counts offered resources as used by the
-framework until the offer is accepted, declined, rescinded or timed out.
+To *allocate* an agent means to ask the allocator which frameworks get the agent's free resources. The allocator counts
+offered resources as used by the framework until the offer is accepted, declined, rescinded or timed out.
 
 This module runs the allocator:
 

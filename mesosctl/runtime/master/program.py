@@ -85,7 +85,6 @@ async def run(flags: MasterFlags) -> None:
         log.warning("%s", warning)
 
     server = Server(master_options, create_storage(flags, election))
-    # `plain_too` means that the TLS port also accepts plain HTTP.
     accepts_tls_and_plain = bool(tls_settings and tls_settings.plain_too)
     leadership = Leadership(server.master, election, is_mixed=accepts_tls_and_plain)
     # Before it sends anything, the server checks that this master still leads.

@@ -4,8 +4,7 @@ The master's logic is a state machine, the *core* (`Server.master`, see `core.py
 schedulers and the messages of agents to the core. The core emits *actions*, such as sending an event or storing
 records, and this module carries them out.
 
-A subscribed scheduler or a registered agent keeps one HTTP response open, its *stream*. The core knows only the id of
-each stream. The routes for operators are in `endpoints.py`.
+The routes for operators are in `endpoints.py`.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
 """Keeps the Mesos master's records of tasks and executors, and relays messages between agents and schedulers.
 
 An agent repeats each status update of a task until the scheduler has acknowledged the update. The master forwards both
-the update and the acknowledgement, and records the task's state as it does so. `MasterTask.last_sent_status` is the
-last status that was sent to the scheduler.
+the update and the acknowledgement, and records the task's state as it does so.
 
-A task's resources are freed as soon as the task ends: they are given back to the allocator, which decides what to
-offer. But the task moves to its framework's completed tasks only when the scheduler has acknowledged the final status.
+A task's resources are given back to the allocator as soon as the task ends. But the task moves to its framework's
+completed tasks only when the scheduler has acknowledged the final status.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The main program of mesos-names, the service on each agent host that gives apps DNS names and virtual IPs (VIPs).
 
-A VIP is one fixed address for all the tasks of an app. This program, the *controller*, configures three others,
-which keep serving while it restarts:
+This program, the *controller*, configures three others, which keep serving while it restarts:
 
 - The DNS forwarder receives the DNS queries of Mesos tasks. It is also called the *resolver*.
 - unbound, a DNS server, holds the cluster's DNS records.

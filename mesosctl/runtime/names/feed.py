@@ -148,8 +148,7 @@ class NameFeed(MarathonFollower):
         known = self.known
         known.master, known.marathon = answer.master or known.master, answer.marathon or known.marathon
 
-        # `blank` means that Marathon has no stored state at all. Marathon may have lost its data, so keep serving the
-        # last names.
+        # Marathon may have lost its data, so keep serving the last names.
         if answer.blank and known.apps:
             self.trouble = _NO_STATE_MESSAGE
             return

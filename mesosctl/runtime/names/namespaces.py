@@ -3,8 +3,6 @@
 The service does this to mount its resolv.conf into running tasks, and to test DNS from the network of a container. No
 program is executed in those namespaces. Instead, a short-lived thread enters a namespace with setns(2) and makes the
 system calls.
-
-The imported module `published` has the paths of the files that the service provides to tasks.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Runs unbound as the DNS server for the cluster's own names, and keeps its records up to date.
+"""Configures unbound as the DNS server for the cluster's own names, and keeps its records up to date.
 
-This is part of mesos-names, the cluster's DNS service. unbound answers from local data, and listens on a loopback
-address. Its only client is the service's DNS forwarder. Small updates are sent over unbound's control socket. For a
-large update, the configuration file is rewritten and reloaded.
+unbound answers from local data, and listens on a loopback address. Its only client is the DNS forwarder of mesos-names.
+Small updates are sent over unbound's control socket. For a large update, the configuration file is rewritten and
+reloaded.
 
 `Records` maps each DNS name to the set of its records, such as `A 192.0.2.1`.
 """

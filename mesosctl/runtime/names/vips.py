@@ -1,12 +1,8 @@
 """Serves virtual IPs (VIPs) with HAProxy, for `mesos-names`, the service discovery daemon on each host.
 
-A VIP is a stable name and address for an app. Each VIP name gets its own address on this host. HAProxy listens at that
-address, and balances the connections over the app's tasks. The addresses are in a separate network namespace, so that
-their ports cannot conflict with the host's ports. HAProxy connects to the tasks from the host's network.
-
-A "route" describes one port of a VIP and the tasks behind it (`upstreams`). The route's field `index` is the port
-number. A "slot" is a `server` line in HAProxy's configuration. A slot either holds a task's host and port, or is empty.
-Slots can be filled and emptied without a reload.
+Each VIP name gets its own address on this host. HAProxy listens at that address, and balances the connections over the
+app's tasks. The addresses are in a separate network namespace, so that their ports cannot conflict with the host's
+ports. HAProxy connects to the tasks from the host's network. A route's field `index` is the VIP's port number.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Defines how the Mesos agent asks for a new executor process, and sets that process up as a container.
 
-Executors are started by the fork server (`executor/fork_server.py`), a helper process that has the executors' code
-already loaded. The agent sends a `SpawnRequest` to the fork server, which answers with `Spawned` and later with
-`Exited`. Each message is one datagram of JSON.
+The agent sends a `SpawnRequest` to the fork server (`executor/fork_server.py`), which answers with `Spawned` and later
+with `Exited`. Each message is one datagram of JSON.
 
 Before the forked child becomes the executor, it calls `apply_preparation`. That function joins cgroups, creates
 namespaces and sets resource limits.

@@ -1,10 +1,7 @@
 """The messages of the agent's operator API (`POST /api/v1`), which mirror the protobuf package `mesos.v1.agent`.
 
-The number in each `Annotated[...]` is the protobuf field number (see `wire.py`). Each enum member is declared with two
-values: its name for JSON, and its number for protobuf.
-
-Normally a field is left out of the JSON when it has its default. `written(...)` declares a default that is written
-anyway. So the lists of frameworks, executors and tasks are always present, even if empty.
+The lists of frameworks, executors and tasks are always present in the JSON, even if empty. `wire.py` explains how a
+message is declared.
 """
 
 from __future__ import annotations

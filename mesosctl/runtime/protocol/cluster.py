@@ -1,10 +1,6 @@
 """The Mesos messages that describe the members of a cluster: frameworks, masters, agents and resource providers.
 
-The classes mirror the protobuf package `mesos.v1`. The number in each `Annotated[...]` is the protobuf field number
-(see `wire.py`). Each enum member is declared with two values: its name for JSON, and its number for protobuf.
-
-Normally a field is left out of the JSON when it has its default. `written(...)` declares a default that is written to
-the JSON anyway.
+The classes mirror the protobuf package `mesos.v1`. `wire.py` explains how they are declared.
 """
 
 from __future__ import annotations

@@ -1,12 +1,7 @@
 """The messages of the master's operator API (`POST /api/v1`), which mirror the protobuf package `mesos.v1.master`.
 
-The number in each `Annotated[...]` is the protobuf field number (see `wire.py`). Each enum member is declared with two
-values: its name for JSON, and its number for protobuf. `CommonCall` and `CommonResponse` hold the messages that the
-agent's operator API also uses.
-
-Normally a field is left out of the JSON when it has its default value. A field that is declared with `written(default)`
-always appears. For example, `agents` is declared with `written(())`, so a cluster without agents reports `"agents":
-[]`.
+`wire.py` explains how a message is declared. `CommonCall` and `CommonResponse` hold the messages that the agent's
+operator API also uses.
 """
 
 from __future__ import annotations

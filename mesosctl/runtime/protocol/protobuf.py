@@ -6,10 +6,6 @@ generated from the structs at run time, so each message is defined only once.
 Each class that is encoded or decoded gets its own file descriptor. The descriptor declares that class and, side by side
 with it, every message class that can occur inside it. These types have made-up names such as `M3`. That is harmless,
 because type names never appear in the encoded bytes.
-
-The imported function `fields` returns a `Field` for each field of a struct. `Field.label` is required, optional,
-repeated or map. `Field.kind` is message, enum, or a scalar type such as int32. If the field holds a message or an enum,
-`Field.type` is the class of that message or enum.
 """
 
 from __future__ import annotations

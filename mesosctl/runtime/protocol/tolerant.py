@@ -7,10 +7,6 @@ enums.
 Parsing has three steps, so that errors are found in the same order as in Mesos. First the fields are converted, in the
 order of their names, into a "draft" of nested dicts. Then all missing required fields are reported together. Finally
 the message objects are built from the draft.
-
-The imported function `fields` returns a `Field` for each field of a message class. A `Field` has a `label` (required,
-optional, repeated or map) and a `kind` (message, enum, or a scalar type such as int32). If the field holds a message or
-an enum, `Field.type` is the class of that message or enum.
 """
 
 from __future__ import annotations

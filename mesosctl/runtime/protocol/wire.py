@@ -12,6 +12,8 @@ and the default say what kind of field it is:
 
 Without `written`, a field that is not set is left out of the encoding. Messages are immutable, so they can be shared,
 and `msgspec.structs.replace` makes a changed copy. The encoders and decoders call `fields` to inspect a message class.
+
+Each enum member is declared with two values: its name for JSON, and its number for protobuf.
 """
 
 from __future__ import annotations

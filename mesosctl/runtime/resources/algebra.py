@@ -1,14 +1,7 @@
 """`Resources`, an immutable collection of Mesos resources that can be added, subtracted and filtered.
 
-The master, the agent and Marathon use this class for their accounting. It maps each "kind" to an amount:
-
-- A kind is everything about a resource except its amount: its name, its reservations, and so on (see `kinds.py`).
-  Only amounts of the same kind are added up. For example, unreserved CPUs and reserved CPUs are two kinds.
-- An amount is a scalar, `Ranges` of integers such as ports, or a set of `Items` (see `amounts.py`). A scalar is an int
-  that counts thousandths, so 1.5 CPUs are 1500.
-
-A reservation can have several levels: resources that are reserved for the role `eng` can be reserved again
-("refined") for its sub-role `eng/web`.
+The master, the agent and Marathon use this class for their accounting. It maps each kind (see `kinds.py`) to an amount
+(see `amounts.py`).
 
 The functions at the end of this file compute one total for each resource name, for Mesos' older HTTP endpoints.
 """

@@ -1,8 +1,7 @@
 """Splits a Mesos `Resource` message into a kind and an amount, and converts these back to a message or to text.
 
 The kind is everything about a resource except how much of it there is: its name, its reservations, the role that it is
-allocated to, and so on. Two resources can be added only if their kinds are equal. The amount is a scalar (an int that
-counts thousandths), `Ranges` of integers, or a set of `Items`.
+allocated to, and so on. Two resources can be added only if their kinds are equal.
 
 A resource's reservations form a stack with one or more levels. For example, a resource that is reserved for the role
 `eng` can be reserved again ("refined") for the sub-role `eng/web`. Mesos has an older and a newer way to write

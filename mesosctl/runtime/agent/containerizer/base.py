@@ -1,11 +1,7 @@
 """The interfaces of containerizers and isolators, and the calculation of a container's limits.
 
 A `Containerizer` starts and destroys the containers of an agent. The "mesos" containerizer (`mesos.py`) runs them as
-plain processes, and the "docker" containerizer (`docker.py`) runs them in Docker. An `Isolator` adds one kind of
-restriction to the plain processes, such as a memory limit.
-
-When a container exceeds a limit, the containerizer or isolator returns an `Ending`. An `Ending` holds the reason and
-the message for the final status updates of the container's tasks.
+plain processes, and the "docker" containerizer (`docker.py`) runs them in Docker.
 """
 
 from __future__ import annotations

@@ -1,10 +1,6 @@
 """The isolators cgroups/cpu, cgroups/mem and cgroups/pids, which limit a container through its control groups.
 
-An isolator adds one kind of restriction to tasks that run as plain processes. `base.Isolator` describes the methods.
-Their argument `held` has the resources that a container holds.
-
-These isolators support both cgroup v1 and v2. A `ContainerGroups` object gives access to the containers' groups for one
-cgroup controller. The group of a nested container has a `name` of the form `CONTAINER/nested-ID`.
+These isolators support both cgroup v1 and v2.
 
 `ProcessTracker` sets no limits. It puts every container into a group, so that all the container's processes can be
 found. It is used even if the agent's flag `--isolation` lists no cgroup isolator.

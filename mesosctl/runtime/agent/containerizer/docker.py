@@ -5,7 +5,7 @@ host (`mesosctl.runtime.executor.docker`), which creates and watches the contain
 therefore keeps running while the agent is down.
 
 Containers are named `mesos-<container id>`. A container is removed only some time after it has ended, so that operators
-can inspect it. `base.Containerizer` describes the public methods.
+can inspect it.
 """
 
 from __future__ import annotations
@@ -275,8 +275,6 @@ class DockerContainerizer:
         """
         docker, command = get_docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
-        # `preferred_user` is None unless the container is "never root". An empty string asks for the image's default
-        # user.
         preferred_user = find_preferred_user((parameter.key, parameter.value) for parameter in docker.parameters)
         # In two cases the preference is ignored. The container still is not root, but runs as its command's user, which
         # Marathon has set to an unprivileged account of the host.

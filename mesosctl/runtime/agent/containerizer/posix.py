@@ -1,9 +1,5 @@
 """The isolators that need no cgroups: resource limits, privileges, DNS configuration, volumes and pid namespaces.
 
-An isolator sets up one aspect of a task that runs as a plain process. Its method `prepare` returns settings, such as a
-list of mounts. The container's first process applies these settings before it runs the task (see `base.Isolator`). The
-argument `held` has the container's CPUs, memory and disk, and no isolator in this file needs it.
-
 A prefix such as "posix/rlimits:" in a class's docstring is the name of the equivalent isolator in Apache Mesos.
 """
 

@@ -1,8 +1,7 @@
 """Receives the messages of executors that use the libmesos driver, and turns them into calls of the executor API.
 
-These executors talk to the agent over libprocess, the older transport of Mesos. In libprocess, each side has an address
-of the form `name@ip:port`. Such an address is called a `Pid`, although it is no process id. Each side opens its own
-connection for sending.
+These executors talk to the agent over libprocess, the older transport of Mesos. Each side opens its own connection for
+sending.
 
 When the agent restarts, such an executor does not reconnect by itself, but waits for a message from the restarted
 agent. The agent therefore stores the address of each executor on disk.

@@ -1,12 +1,12 @@
 """Starts, watches and kills the nested and standalone containers that clients request through the agent's API.
 
-A nested container runs within a parent container. Its sandbox is `containers/ID` in the parent's sandbox. It runs as
-the parent's user unless its command specifies another user, and it is killed when the parent exits. A standalone
-container has no parent. A container that has exited is remembered until a client removes it or its parent exits.
+A nested container's sandbox is `containers/ID` in its parent's sandbox. It runs as the parent's user unless its command
+specifies another user, and it is killed when the parent exits. A container that has exited is remembered until a client
+removes it or its parent exits.
 
-A "session" is the kind of nested container that `mesos task exec` starts. It shares its parent's sandbox and
-environment. (The sessions of setsid(2) are always called "Unix sessions" here.) A container is "attachable" if API
-clients can connect to its input and output. A `Switchboard` in the agent relays that input and output.
+A session shares its parent's sandbox and environment. (The sessions of setsid(2) are always called "Unix sessions"
+here.) A container is "attachable" if API clients can connect to its input and output. A `Switchboard` in the agent
+relays that input and output.
 
 The agent starts a container's "first process", but the container also includes all descendants of that process. To
 keep track of the descendants, the agent puts the container into a control group of its own. If that is not possible,

@@ -70,7 +70,6 @@ def build_entry(
     if namespaces:
         command += ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for name, option in namespaces.items()), "--"]
         command += ["/bin/sh", "-c", _CHANGE_DIRECTORY, "sh", directory]
-    # `user_ids` has the uid (`user`) and the gid (`group`). It is empty if the user need not be switched.
     if user_ids := build_user_arguments(user):
         command += ["setpriv", f"--reuid={user_ids['user']}", f"--regid={user_ids['group']}", "--init-groups", "--"]
 

@@ -1,11 +1,8 @@
 """Handles the calls of the agent's operator API that launch, wait for, kill, remove and attach to containers.
 
-A container's "switchboard" relays its input and output to the clients that attach to the container.
-
-The handlers check the caller's permissions, and leave the actual work to the package `agent/nested/`. A handler raises
-`Refusal` to answer with an HTTP error. If a handler returns a number, the answer has that HTTP status and no body. The
-handlers for streams also get `exchange`, which holds the HTTP request. The tables at the end of the file map call types
-to handlers.
+The handlers check the caller's permissions, and leave the actual work to the package `agent/nested/`. If a handler
+returns a number, the answer has that HTTP status and no body. The tables at the end of the file map call types to
+handlers.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ process that wrote the files. It may have been killed at any moment, so the file
 always appends a change to a journal file before it acts on the change. The checkpoints are therefore brought up to date
 from that journal before they are read.
 
-A "run" is one container of an executor. Each run is found in one of three states:
+Each run is found in one of three states:
 
     without a pid    the agent had decided to launch the run; its process may or may not exist
     with a pid       the run was started, and may have exited since

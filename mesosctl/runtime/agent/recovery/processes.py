@@ -3,9 +3,9 @@
 A process is matched to its executor by its sandbox directory, which is normally in the environment variable
 MESOS_DIRECTORY.
 
-That does not work for executors that were forked by the fork server, a helper that starts executors quickly. /proc
-shows only the environment with which a program was executed. A forked executor has never executed a program, so /proc
-shows the fork server's environment. The sandbox of such an executor is taken from its working directory instead.
+That does not work for executors that were forked by the fork server. /proc shows only the environment with which a
+program was executed. A forked executor has never executed a program, so /proc shows the fork server's environment. The
+sandbox of such an executor is taken from its working directory instead.
 """
 
 from __future__ import annotations
@@ -31,7 +31,6 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
     A pid is missing if the agent exited right after it started an executor, before it could write the pid to disk. The
     executor's process is then the session leader that runs in the executor's sandbox.
     """
-    # A run is one container of an executor. `run.forked` is its first process, and `run.run.directory` is its sandbox.
     all_runs = [run for framework in recovered.frameworks for run in framework.runs]
     runs_without_pid = [run for run in all_runs if not run.completed and not run.forked]
     if not runs_without_pid or recovered.rebooted:
@@ -74,7 +73,6 @@ def _find_sandbox(pid: int) -> str | None:
         return directory
 
     arguments = folder.joinpath("cmdline").read_bytes().split(b"\0")
-    # `MODULE` is the fork server's Python module, and `OLD_MODULE` was its name in an earlier release.
     is_from_fork_server = MODULE.encode() in arguments or OLD_MODULE.encode() in arguments
     if is_from_fork_server:
         return str(folder.joinpath("cwd").readlink())

@@ -1,8 +1,8 @@
 """Answers ACME's HTTP-01 challenges, which prove to a certificate authority that the ingress controls a host name.
 
-The ingress is an HAProxy on one or more machines, the "ingress hosts". Suppose that one of them orders a certificate
-for www.example.com. The ACME server then requests http://www.example.com/.well-known/acme-challenge/TOKEN. HAProxy
-forwards that request to a Unix socket in its chroot, where `ChallengeServer` listens.
+Suppose that one of several ingress hosts orders a certificate for www.example.com. The ACME server then requests
+http://www.example.com/.well-known/acme-challenge/TOKEN. HAProxy forwards that request to a Unix socket in its chroot,
+where `ChallengeServer` listens.
 
 DNS may send the ACME server to any ingress host, but only the host that placed the order knows the answer. So a host
 that does not know the token asks the other ingress hosts, its "peers".

@@ -1,9 +1,6 @@
 """Checks a requested change of apps, pods or groups, and carries it out if it is accepted.
 
-Marathon keeps all these definitions in one *tree*: the root group with everything in it. A change consists of *edits*.
-Each edit is one definition to store, or one id to remove or restart.
-
-Every route of Marathon's API that changes the tree goes through `TreeAdmission`. The steps are:
+Every route of Marathon's API that changes the tree of groups goes through `TreeAdmission`. The steps are:
 
 1. Check that the caller may change these ids. A user (a "login") who is not an admin owns only certain groups.
 2. Apply the edits to a draft of the tree: parse them, check the limits, and validate them.
@@ -14,8 +11,7 @@ Every route of Marathon's API that changes the tree goes through `TreeAdmission`
 
 Steps 2 to 4 take time in proportion to the size of the tree, so they run in another thread.
 
-A real change stops at the first refusal, that is, at the first error that rejects the change. A dry run collects all
-refusals in a `ChangeReview`, and stores nothing.
+A real change stops at the first refusal. A dry run collects all refusals in a `ChangeReview`, and stores nothing.
 """
 
 from __future__ import annotations

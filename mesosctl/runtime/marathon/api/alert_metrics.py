@@ -63,7 +63,6 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 
     cause = diagnosis.message
     if failing and diagnosis.status == AppStatus.FAILING:
-        # `ending` says how the tasks have ended, such as "exit status 1".
         cause = f"tasks fail: {failing.ending}"
 
     if failing and failing.in_a_row >= CRASHES_UNTIL_FAILURE:
@@ -74,13 +73,11 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
         # Waiting for the apps that this app depends on does not count as stalling.
         dependencies_done = progress.waits_for != WaitsFor.OTHER_APPS
         is_stalled = dependencies_done and progress.seconds >= STALLED_SECONDS and not progress.ready
-        # `progress.stuck` is set if Marathon itself already considers the deployment failed.
         if progress.stuck or is_stalled:
             is_crashing = progress.waits_for == WaitsFor.CRASHES
             yield AlertCondition("deploying.stuck", cause if is_crashing and cause else progress.reason)
         return
 
-    # `healthy` is None if the app has no health checks. `old` counts the instances of the app's earlier versions.
     available = (counts.running if counts.healthy is None else counts.healthy) + counts.old
     if available < counts.desired:
         reason = f"{available} of {counts.desired} are available; {cause or 'the others are still starting'}"

@@ -46,8 +46,6 @@ class AppTasks:
         if prefers_plain_text(request):
             return await make_task_table_response(self._context.marathon, self._select_apps(id))
 
-        # Concurrent requests for the same URL share one response, which is built by calling `view`. `LazyList` is a
-        # lazy list: each task is rendered only while the response is encoded.
         def view() -> object:
             return {"tasks": LazyList(partial(render_task, self._context.marathon), self._select_instances(id))}
 

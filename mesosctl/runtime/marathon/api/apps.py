@@ -1,14 +1,9 @@
 """The handlers of `/v2/apps` and the paths below it, which list, create, change, restart and delete apps.
 
-This is part of Marathon's REST API. The handlers for an app's tasks are in `app_tasks.py`. A handler describes a change
-as an `Edit`, which `TreeAdmission` checks and carries out.
+The handlers for an app's tasks are in `app_tasks.py`.
 
 In a GET request, an id that ends with `/*` means all apps of that group and of the groups below it. The query parameter
-`embed` chooses optional parts of an app's JSON, such as its tasks. `context.archive` has the stored versions of apps.
-
-Large responses are encoded in pieces, so that other requests are served meanwhile. `make_shared_response` also lets
-concurrent requests for the same URL share one response. Its last argument is a function that builds the response's
-content.
+`embed` chooses optional parts of an app's JSON, such as its tasks.
 """
 
 from __future__ import annotations

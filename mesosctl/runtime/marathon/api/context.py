@@ -2,9 +2,6 @@
 
 `Context` gives a handler access to Marathon's core, its storage and its event bus. The functions read a request's JSON
 body and query parameters, and build JSON responses.
-
-Encoding a list with thousands of entries would block the event loop. So a handler puts such a list into its response as
-a `LazyList`, whose entries are computed and encoded a few at a time.
 """
 
 from __future__ import annotations

@@ -67,7 +67,6 @@ def _render_deployment(marathon: Marathon, progress: Progress) -> Json:
     """
     deployment = progress.deployment
     pod_ids = {action.app for step in deployment.steps for action in step.actions if action.pod}
-    # `progress.step` counts from 1, and is 0 before the first step.
     current_actions = deployment.steps[progress.step - 1].actions if progress.step else ()
 
     readiness_by_app: dict[str, list[Json]] = {}

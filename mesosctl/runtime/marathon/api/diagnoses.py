@@ -38,7 +38,7 @@ class Diagnoses:
 
         marathon = self._context.marathon
         requested_ids = set(map(make_absolute, request.query.getall("id", ())))
-        ids = requested_ids or marathon.specs.keys()  # `specs` has the definitions of all apps and pods, by id.
+        ids = requested_ids or marathon.specs.keys()
         diagnoses = [marathon.diagnose(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
         matching = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in statuses)
         if not read_query_flag(request, "troubled"):

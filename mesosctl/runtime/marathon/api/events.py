@@ -50,7 +50,6 @@ class Events:
             if request.transport:
                 request.transport.abort()
 
-        # `core` is None unless this Marathon is the leader.
         if not wants_light_plans and self._context.core:
             # A complete plan contains all apps. Encoding thousands of apps at once would block the event loop when the
             # first plan is published. So encode the apps now, a few at a time.

@@ -1,11 +1,6 @@
 """The handlers of `/v2/groups` in Marathon's REST API, which read and change groups.
 
-A group contains apps, pods and other groups, so the groups form a tree below the root group `/`. A handler describes a
-change as an `Edit`, which `TreeAdmission` checks and carries out.
-
-In a GET request, the query parameter `embed` chooses what the JSON of a group includes. `context.archive` has the
-stored versions of groups. The entries of a `LazyList` are rendered only while the response is encoded. With
-`make_shared_response`, concurrent requests for the same URL share one response.
+In a GET request, the query parameter `embed` chooses what the JSON of a group includes.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The handlers of `/v2/ingress`, from which the ingress hosts learn which routes to serve.
 
-The ingress is an HAProxy that sends outside traffic to apps, as the apps' labels request. A "route" is one published
-port of an app, with its host names and tasks. If several apps ask for the same host name or port, Marathon decides
-which app gets it. So all ingress hosts agree, and they never need to see an app's definition.
+If several apps ask for the same host name or port, Marathon decides which app gets it. So all ingress hosts agree, and
+they never need to see an app's definition.
 
 The response also lists the problems in the apps' labels. Each ingress host posts what it really serves to
 `/v2/ingress/reports`.
@@ -126,8 +125,6 @@ class IngressRoutes:
                 continue
             app_routes = table.apps[id]
             problems[id] = app_routes.problems
-            # `exposure.routes` are the routes that the app's labels request. `make_live_route` adds the app's tasks to
-            # such a route, and removes any host name or port that another app has been given.
             for requested in app_routes.exposure.routes:
                 route, revision = table.make_live_route(app_routes, requested)
                 revisions[route_key(id, requested.index)] = revision

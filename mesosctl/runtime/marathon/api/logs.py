@@ -1,7 +1,6 @@
 """The handlers of `/v2/logs` in Marathon's REST API, which read the stdout and stderr of tasks.
 
-`?id=` selects an app, a pod or a job. Each of its running or recently ended tasks is a "source" of logs. A source is a
-`TaskPlace`, which has the ids and the host that locate the task's logs.
+`?id=` selects an app, a pod or a job. Each of its running or recently ended tasks is a "source" of logs.
 
 `/v2/logs/sources` lists the sources, and `/v2/logs` reads a part of the output of one source. The files are in the
 task's sandbox directory on its agent, and `sandboxes.py` fetches them.

@@ -1,8 +1,8 @@
 """The handler of `/v2/names` in Marathon's REST API, which lists the DNS names and VIPs of apps and pods.
 
-A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a DNS service that
-serves these names and VIPs. The service long-polls this endpoint with `?after=DIGEST`, where the digest identifies the
-state that the service already has. The response contains the apps that have changed since that state.
+Every agent host runs a DNS service that serves these names and VIPs. The service long-polls this endpoint with
+`?after=DIGEST`, where the digest identifies the state that the service already has. The response contains the apps that
+have changed since that state.
 
 `NameTable` holds the names of all apps. After a change, the table is computed and encoded once, and all waiting hosts
 get the same response.
@@ -191,7 +191,6 @@ class NameRoutes:
     async def _keep_table_current(self) -> None:
         """Refresh the table after each relevant event, and periodically, while this Marathon leads and hosts poll."""
         context = self._context
-        # `core` is None unless this Marathon leads.
         while context.core and context.core.has_names:
             subscription = context.bus.subscribe(_EVENTS, light=True)
             try:

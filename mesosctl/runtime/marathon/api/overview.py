@@ -1,7 +1,6 @@
 """The handlers of `/v2/overview` in Marathon's REST API, which summarize the app or pod that `?id=` selects.
 
-The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it. An app
-is reached by DNS names, by virtual IP addresses (VIPs), or through the ingress, the cluster's load balancer.
+The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it.
 
 Three kinds of information are costly to get, and therefore have separate paths. For `/v2/overview/usage`, the agents
 spend a second measuring the resources that the instances use. For `/v2/overview/ports`, Marathon connects to the tasks
@@ -50,7 +49,6 @@ class OverviewRoutes:
     async def show(self, request: web.Request) -> web.Response:
         """Respond with the app's diagnosis (its status and the cause), DNS names, VIPs, volumes and warnings."""
         marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
-        # `has_names` says whether the cluster runs a DNS service for apps.
         dns = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
         warnings = (
@@ -133,7 +131,6 @@ def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     if isinstance(spec, Pod):
         messages = pod_problems(spec)
     else:
-        # `exposure` is what the app's labels ask of the ingress: a route for each published port.
         exposure = marathon.routes.apps[spec.id].exposure
         # A problem with `blocks_port` prevents a port from being served. If that port's route is in `exposure.refused`,
         # the user already sees the problem in the status of the route's URL. A warning would only repeat it.

@@ -1,10 +1,7 @@
 """Builds the JSON in which Marathon's REST API shows the status of pods, their instances and their containers.
 
-A pod is a group of containers that run together on one agent. Each instance of a pod has one task per container. The
-JSON follows `types/podStatus.raml` in the API specification of the original Marathon.
-
-`Instance.app` holds the pod's definition. Marathon's versions are timestamps, so `format_version` is used here to
-format any time.
+Each instance of a pod has one task per container. The JSON follows `types/podStatus.raml` in the API specification of
+the original Marathon.
 """
 
 from __future__ import annotations

@@ -1,12 +1,7 @@
 """The handlers of `/v2/pods` and the paths below it, which list, create, replace and delete pods.
 
-This is part of Marathon's REST API. A pod is a group of containers that run together on one agent. Unlike an app, a pod
-cannot be updated in part: a request always has the whole definition. In a path, a subresource follows the pod's id
-after `::`, as in `/v2/pods/shop/web::status`.
-
-Long responses are encoded in pieces, so that other requests are served meanwhile. `LazyList(render, items)` calls
-`render` for each item only during that encoding. With `make_shared_response`, concurrent requests for the same URL
-share one response.
+Unlike an app, a pod cannot be updated in part: a request always has the whole definition. In a path, a subresource
+follows the pod's id after `::`, as in `/v2/pods/shop/web::status`.
 """
 
 from __future__ import annotations

@@ -117,7 +117,6 @@ class Proxy:
             while True:
                 if not is_local_path:
                     await self._wait_for_leader()
-                # `serves` is true once this Marathon is elected and has loaded its stored state.
                 if is_local_path or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:

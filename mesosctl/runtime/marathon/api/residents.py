@@ -1,13 +1,10 @@
 """The handlers of `/v2/volumes` in Marathon's REST API, for backing up, restoring and moving persistent volumes.
 
-An instance with persistent volumes is called "resident". A client can "hold" such an instance: Marathon then keeps the
-instance stopped, so that the client can read or fill the volumes. A move to another agent takes the steps `move`,
-`hold`, `switch` and `finish`, and the client copies the data before `switch`. These handlers only parse the requests.
-`core/residents.py` carries out the steps and describes them.
+A move to another agent takes the steps `move`, `hold`, `switch` and `finish`, and the client copies the data before
+`switch`. These handlers only parse the requests. `core/residents.py` carries out the steps and describes them.
 
-An instance's "incarnation" is a counter that goes up whenever the instance starts a new task. With `hold` and `switch`,
-a client sends the incarnation that it last saw. If a task has run since then, the data may have changed, and the
-request is refused.
+With `hold` and `switch`, a client sends the instance's incarnation that it last saw. If a task has run since then, the
+data may have changed, and the request is refused.
 """
 
 from __future__ import annotations

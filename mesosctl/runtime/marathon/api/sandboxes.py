@@ -1,8 +1,7 @@
 """Reads files in the sandboxes of tasks, so that Marathon's API can serve the tasks' logs.
 
-A sandbox is a task's working directory on its agent, and a `TaskPlace` says where a task runs or ran. The master of
-mesosctl's own Mesos runtime passes file requests on to the agent (`master/agent_files.py`). The master of Apache Mesos
-does not, so with Apache Mesos, Marathon asks the agent directly. `open_file` hides the difference.
+The master of mesosctl's own Mesos runtime passes file requests on to the agent (`master/agent_files.py`). The master of
+Apache Mesos does not, so with Apache Mesos, Marathon asks the agent directly. `open_file` hides the difference.
 
 Requests carry the credentials of the user who asked for the log, never Marathon's own. The agent can thus decide who
 may read a sandbox.

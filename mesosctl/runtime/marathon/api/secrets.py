@@ -1,10 +1,7 @@
 """The handlers of `/v2/secrets` in Marathon's REST API, which set, list, roll back and remove secrets.
 
-The definitions of apps, pods and jobs refer to a secret by name, and Marathon gives the value to their tasks. A secret
-is stored "sealed", which means encrypted.
-
 No route returns a value. Responses only give a secret's status: when it was changed, and which apps, pods and jobs use
-it. Marathon's versions are timestamps, so `format_version` is used here to format any time.
+it.
 """
 
 from __future__ import annotations

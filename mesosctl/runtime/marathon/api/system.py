@@ -3,8 +3,6 @@
 They serve `/ping`, `/v2/info`, `/v2/login`, `/v2/leader`, `/v2/plugins` and `/v2/schemas`, and the metrics, both as
 JSON and for Prometheus. Metrics have the names that the original Marathon uses, which is why some look like Java
 classes.
-
-`context.core` is the object that holds all apps. It is None unless this Marathon is the leader.
 """
 
 from __future__ import annotations
@@ -106,7 +104,6 @@ class System:
             "local_port_min": flags.local_port_min,
             "local_port_max": flags.local_port_max,
             "executor": flags.executor,
-            # `own` is this Marathon's address, as `host:port`.
             "hostname": strip_port(context.leadership.own),
             "webui_url": flags.webui_url,
             "mesos_role": flags.mesos_role,
@@ -215,7 +212,6 @@ class System:
                 "service.mesosphere.marathon.master.connected": int(marathon.has_master),
                 "service.mesosphere.marathon.app.count": len(marathon.apps),
                 "service.mesosphere.marathon.group.count": sum(1 for _ in walk(marathon.root)),
-                # `updates` counts the pending changes of apps and groups. Only one change is processed at a time.
                 f"{_GROUP_UPDATES_PREFIX}.processing": min(1, self._context.updates),
                 f"{_GROUP_UPDATES_PREFIX}.queued": max(0, self._context.updates - 1),
                 # Status updates are handled as they arrive, so none is ever in progress or queued.

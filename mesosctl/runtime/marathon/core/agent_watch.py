@@ -109,7 +109,6 @@ class AgentWatch:
             if offer.url:
                 self._reachability.note_port(offer.agent_id.value, offer.url.address.port)
 
-        # `stranded` has the instances that are unreachable and have a reservation, such as a volume.
         unreachable_agents = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
         agent_ids_by_host = {offer.hostname: offer.agent_id.value for offer in offers} if unreachable_agents else {}
 

@@ -4,8 +4,8 @@ An instance gets a new task after each crash. A *crash* is a task that exits alt
 is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series is stored inside the instance's
 record. That costs no extra write, because each crash changes the record anyway.
 
-A series belongs to one *configuration* of the app. The configuration is the app's definition apart from its number of
-instances, so scaling does not change it. `config_version` identifies a configuration by the time when it was made.
+A series belongs to one *configuration* of the app. `config_version` identifies a configuration by the time when it was
+made.
 """
 
 from __future__ import annotations
@@ -153,8 +153,7 @@ class Crashes:
         if series.is_new_cause and (healthy or not has_health_checks):
             return None
 
-        # `series.lasted` is how long the last crashed task ran. If a restart of Docker ended that task, this time says
-        # nothing about how long the app can run.
+        # If a restart of Docker ended the last crashed task, its run time says nothing about how long the app can run.
         lasted = 0.0 if series.exit_status == _DOCKER_FAILED else series.lasted
         seconds_to_recover = min(2 * lasted + _SETTLE_SECONDS, STABLE_SECONDS)
         return series if self._instances.age(instance.task) < seconds_to_recover else None

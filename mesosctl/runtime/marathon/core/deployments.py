@@ -1,7 +1,7 @@
 """Plans Marathon's deployments, and tracks those in progress.
 
-Marathon keeps the definitions of all apps and pods in a tree of groups. A deployment is the list of steps that leads
-from one version of that tree to the next. `plan` orders the steps as the original Marathon does:
+A deployment is the list of steps that leads from one version of the tree of groups to the next. `plan` orders the steps
+as the original Marathon does:
 
 1. Stop the apps that were removed.
 2. Create the new apps, without instances.

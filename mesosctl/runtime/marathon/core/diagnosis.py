@@ -3,8 +3,7 @@
 The result is a `Diagnosis`, which commands, the web UI and metrics display. `Diagnoser` computes it from the state of
 Marathon's core: crashes, declined offers, health checks and the current deployment.
 
-An instance is *new* if it runs the app's current configuration, and *old* otherwise. A *fallback* is an unreachable
-instance that Marathon has replaced, but remembers because it may still be serving. The *active* instances are all
+An instance is *new* if it runs the app's current configuration, and *old* otherwise. The *active* instances are all
 those that should run, without the fallbacks.
 """
 
@@ -234,8 +233,7 @@ class Diagnoser:
 
         if turn.waits_for:
             wait = _DeploymentWait(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
-        # `details.current` is set if instances of the app's current configuration crash. Crashes of old instances do
-        # not hold up the deployment.
+        # Crashes of old instances do not hold up the deployment.
         elif failing and failing.details.current:
             wait = _DeploymentWait(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:

@@ -1,6 +1,5 @@
 """The life of a Marathon instance: how status updates change it, and how it is killed and replaced.
 
-When its task ends, an instance can get a new task. These successive runs are numbered, and are called *incarnations*.
 `InstanceLifecycle` applies the status updates from Mesos and the requests to stop an instance. It uses `KillQueue` to
 send kills, and `UnreachableTimers` to handle lost agents.
 

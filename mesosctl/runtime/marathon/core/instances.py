@@ -2,10 +2,6 @@
 
 The rest of Marathon's core looks instances up here, and changes them with `put` and `remove`. These two methods also
 store the change and publish it as an event.
-
-An instance with persistent volumes has a *reservation* on one agent, and its app is called *resident*. While the
-instance moves to another agent, it has a second reservation, its *spare*. An instance with a *hold* is kept stopped on
-purpose.
 """
 
 from __future__ import annotations

@@ -5,17 +5,13 @@ arrive together, it rotates among the offers too, so that instances spread over 
 the apps leave.
 
 The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled. So a
-newly elected Marathon leader has the queue as soon as it has loaded the instances. *Held* instances are not in the
-queue: a client keeps them stopped on purpose, as during a backup. A launch has four steps:
+newly elected Marathon leader has the queue as soon as it has loaded the instances. Held instances are not in the queue.
+A launch has four steps:
 
     enqueue    the instance waits; after its app's backoff, Marathon asks the master for offers (a *revive*)
     match      the instance fits an offer, and becomes Provisioned in memory
     store      the instance is stored, with the ids of its tasks and its reservation
     accept     Marathon asks the master to reserve and to launch
-
-An app with persistent volumes is *resident*. Each of its instances has a reservation on one agent. The agent and the
-reservation together are the instance's *site*. A *spare* is a reservation that is made without launching a task, so
-that a client can first copy data into the new volumes. Spares are needed to move an instance, or to restore a backup.
 
 Invariants:
 

@@ -1,8 +1,8 @@
 """The entry point of Marathon's core, where API requests and the master's events come in.
 
-Marathon is the scheduler that keeps apps and pods running on Mesos. The class `Marathon` holds the tree of groups with
-all definitions ("specs"), and connects the other parts of this package. It passes each request, offer, status update
-and result of a check to the right part. It does no I/O itself, but calls `MarathonEffects` for that.
+The class `Marathon` holds the tree of groups with all definitions ("specs"), and connects the other parts of this
+package. It passes each request, offer, status update and result of a check to the right part. It does no I/O itself,
+but calls `MarathonEffects` for that.
 
 Every change adds the affected apps to the reconcile queue. For each queued app, the reconciler then compares the
 desired state with the app's instances, and decides what to launch and what to kill. This differs from reconciling

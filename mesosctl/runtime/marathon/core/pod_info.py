@@ -2,10 +2,6 @@
 
 A pod runs as a task group, with one task for each container, under Mesos' default executor. The containers share their
 executor's network and the volumes in its sandbox. See docs/pods.md of the original Marathon.
-
-The launch queue calls `make_executor_info` and `make_task_group` with a `Match`: the resources and ports that the
-instance takes from an offer. `match.allocations` has the executor's share first, followed by the share of each
-container.
 """
 
 from __future__ import annotations

@@ -3,10 +3,10 @@
 `reconcile` is a pure function that Marathon calls after every change. It keeps no state, so a newly elected Marathon
 leader can simply continue. `ReconcileQueue` collects the apps that have to be reconciled.
 
-An app's *configuration* is its definition apart from the number of instances. A rolling upgrade replaces the instances
-that have another configuration, as in docs/deployments.md of the original Marathon. During the upgrade, a *minimum*
-number of instances must keep serving, and at most a *maximum* number may exist. With 10 instances, a
-`minimumHealthCapacity` of 0.8 makes the minimum 8, and a `maximumOverCapacity` of 0.2 makes the maximum 12.
+A rolling upgrade replaces the instances whose configuration differs from the app's, as in docs/deployments.md of the
+original Marathon. During the upgrade, a *minimum* number of instances must keep serving, and at most a *maximum* number
+may exist. With 10 instances, a `minimumHealthCapacity` of 0.8 makes the minimum 8, and a `maximumOverCapacity` of 0.2
+makes the maximum 12.
 
 The instances of an app are sorted into these sets:
 

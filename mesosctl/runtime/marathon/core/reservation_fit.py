@@ -1,8 +1,7 @@
 """Compares an instance's reservation with an app definition, to find what is missing and what is surplus.
 
-Each instance of an app with persistent volumes has a *reservation*: resources that Mesos keeps for the instance on one
-agent. When the definition changes, `resizing.py` uses `ReservationFit` to work out how the reservation must change. The
-instance's tasks use one part of the reservation. The rest is *idle*, and Marathon sees the idle part only in an offer.
+When an app's definition changes, `resizing.py` uses `ReservationFit` to work out how each reservation must change. An
+instance's tasks use one part of its reservation. The rest is *idle*, and Marathon sees the idle part only in an offer.
 
 The functions at the end read and update the records that Marathon keeps of an instance's volumes.
 """

@@ -10,7 +10,7 @@ an anonymous volume, which the next container does not get. Such a path is *unco
 reports it.
 
 The host name and the `VOLUME`s of a running container come from the output of `docker inspect`. Mesos' Docker executor
-attaches that output to the task's status. In the code, `app.resident` means that the app has persistent volumes.
+attaches that output to the task's status.
 """
 
 from __future__ import annotations

@@ -1,12 +1,8 @@
 """Stops and moves instances with persistent volumes, so that a client can copy their data.
 
-An instance with persistent volumes is called *resident*. Its tasks always run on its *site*: a reservation on one
-agent, including the volumes. If the app is scaled down, the instance is *suspended*: it is stopped, but keeps its site.
-
 Marathon never sees the data. A client of the API copies the data, and meanwhile keeps the instance stopped with a
-*hold*. A hold usually has a *lease*, a time limit that the client must keep renewing. An instance's `incarnation` is a
-counter that increases whenever its task ends. If the incarnation is unchanged after the copying, no task has run and
-exited in the meantime.
+*hold*. A hold usually has a *lease*, a time limit that the client must keep renewing. If the instance's `incarnation`
+is unchanged after the copying, no task has run and exited in the meantime.
 
 To move an instance to another agent, the client takes the first four of these steps. Each step is one atomic write to
 Marathon's store. "The copy" means the volumes on the new agent.

@@ -1,7 +1,7 @@
 """Resizes the reservations of instances with persistent volumes when their app's definition changes.
 
-Such an instance is called *resident*. It runs on resources that are reserved for it on one agent, and is upgraded in
-place. If the new definition needs more or fewer resources, `Resizer` answers that agent's offers with these operations:
+Such an instance runs on resources that are reserved for it on one agent, and is upgraded in place. If the new
+definition needs more or fewer resources, `Resizer` answers that agent's offers with these operations:
 
     while the old task runs     RESERVE what is missing. No old task is stopped until all reservations have room.
     after it has ended          GROW_VOLUME and CREATE, on the reserved disk space. The next offer launches the task.

@@ -134,9 +134,7 @@ class RouteTable:
             exposure = cached.exposure if cached and cached.app is app else compute_exposure(app)
 
             lost = {}
-            # `refused` has the routes with an invalid label, which are not served. Such a route still wins its claims,
-            # so that no other app can take them. A route's `owner` names one port of one app or deployment group.
-            # Routes with the same owner may share a claim.
+            # A refused route still wins its claims, so that no other app can take them.
             for route in (*exposure.refused, *exposure.routes):
                 for claim in sorted(route.claims):
                     holder = holders.setdefault(claim, route)

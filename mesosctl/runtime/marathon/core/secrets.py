@@ -6,9 +6,6 @@ record that is copied to another name cannot be decrypted. The record also keeps
 
 A task gets the values that are current at its launch, and keeps them. So a task's launch time shows which value the
 task has, and nothing about secrets has to be stored with the task.
-
-`spec` is the definition of an app or a pod. Its `secrets` field gives a *local name* to each stored secret that the app
-or pod needs. The definition's variables and volumes refer to secrets by these local names.
 """
 
 from __future__ import annotations

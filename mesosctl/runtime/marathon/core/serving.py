@@ -1,8 +1,6 @@
 """Determines whether the URLs of an app are served by the ingress, and if not, why.
 
-A *route* tells HAProxy how to serve one port of an app. The route can have host names, which give URLs such as
-`http://shop.example`. The route can also have a *service port*, on which every ingress host listens, as in
-`http://10.0.0.5:10000`. In the code, `host` is an ingress host, and `name` is the host name in a URL.
+In the code, `host` is an ingress host, and `name` is the host name in a URL.
 
 Each ingress host regularly sends a report. The report lists the *faults* that the host has found, such as a task that
 it cannot connect to. It also has the *revision* of each route that the host has applied. A revision consists of two

@@ -2,9 +2,6 @@
 
 The structs have the same form in memory and in Marathon's persistent store. Times are seconds since the epoch.
 
-An *instance* is one copy of an app or a pod. When its task ends, the instance gets a new task, and its counter
-`incarnation` increases. This goes on for as long as the instance's `goal` is RUNNING.
-
 An instance with persistent volumes runs on a reservation on one agent, its *site*. To move the instance, Marathon
 reserves a *spare* site on another agent. A *hold* keeps the instance stopped while a client of the API copies the data.
 Then comes the *switch*, in which site and spare change places.

@@ -1,8 +1,8 @@
 """Collects the *symptoms* of an app: signs that its current configuration does not work.
 
-An app's configuration is its definition without the number of instances. There are four kinds of symptoms: crashes,
-health checks that have not passed, instances that cannot be placed, and URLs that the ingress (the load balancer) does
-not serve. Each symptom has a reason, a duration and often a suggested fix, and is shown in the app's status.
+There are four kinds of symptoms: crashes, health checks that have not passed, instances that cannot be placed, and URLs
+that the ingress (the load balancer) does not serve. Each symptom has a reason, a duration and often a suggested fix,
+and is shown in the app's status.
 
 This module only measures. `find_release_failure` in `shared/marathon_model` decides when a symptom has lasted so long
 that a deployment has failed.

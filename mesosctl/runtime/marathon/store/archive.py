@@ -4,9 +4,9 @@
 Marathon leader starts from, and the old versions of apps, pods and groups that the API shows. This module does no I/O.
 `writer.py` reads and writes the store.
 
-Apps and pods are arranged in a tree of groups, whose root gets a new version with every edit. The store has the current
-tree as three flat *tables*: apps, pods and groups, each by id. For each version of the root, the store also has a *tree
-change*, which lists the table entries that this version replaced. An earlier tree is rebuilt by undoing tree changes.
+The root of the tree of groups gets a new version with every edit. The store has the current tree as three flat
+*tables*: apps, pods and groups, each by id. For each version of the root, the store also has a *tree change*, which
+lists the table entries that this version replaced. An earlier tree is rebuilt by undoing tree changes.
 
 An *item* is an app or a pod. Each version of an item is stored once, as a *definition*, under a key such as
 `app:<id>@<version>`.

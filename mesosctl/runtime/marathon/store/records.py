@@ -1,7 +1,7 @@
 """The keys of Marathon's persistent store, and the structs and the encoding of their values.
 
-Values are JSON, and long values are compressed. All apps and pods are arranged in a tree of groups. The top group is
-the *root*, and gets a new version with every change to the tree. The keys are:
+Values are JSON, and long values are compressed. The root group gets a new version with every change to the tree of
+groups. The keys are:
 
     framework              Marathon's framework id
     subscribers            the URLs that events are posted to

@@ -1,8 +1,7 @@
 """Writes Marathon's changes to ZooKeeper or a file, in order, and calls back once they are stored.
 
-The *store* is Marathon's persistent keys and values, and a `Storage` is the ZooKeeper node or file that holds them.
-`Archive` is the in-memory copy of the store, and immediately turns each change into keys and values. `Writer.run`
-writes these values in the background. Values that are queued during one write are stored together in the next write.
+`Archive` immediately turns each change into keys and values. `Writer.run` writes these values in the background. Values
+that are queued during one write are stored together in the next write.
 
 Only the elected leader among the Marathon servers uses the store. The writer also carries out a *handover*: a backup or
 a restore that one leader requests, and that the next leader performs when it opens the store.

@@ -3,9 +3,7 @@
 A `FrameworkAccount` says which offers a framework wants. An `AgentAccount` says which resources of an agent are free,
 and which frameworks hold the rest.
 
-When a framework declines an offer, it sets a *filter*. For some time, the framework then *refuses* the declined
-resources, and any part of them, on that agent and in that role. A framework can also set *offer constraints*, which
-exclude whole agents by their attributes.
+A framework can set *offer constraints*, which exclude whole agents by their attributes.
 """
 
 from __future__ import annotations

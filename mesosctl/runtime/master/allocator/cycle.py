@@ -8,8 +8,7 @@ less than their guarantees. Second, `share_out` gives the rest to the frameworks
 stage keeps each role within its limits, and holds back the resources that are still needed for unmet guarantees.
 
 If possible, one framework gets all the resources of an agent. Both stages respect a framework's capabilities, minimum
-offer size and *filters*. A filter covers resources that the framework has recently declined. While the filter lasts,
-the framework *refuses* those resources, and they are not offered to it.
+offer size and *filters*.
 """
 
 from __future__ import annotations

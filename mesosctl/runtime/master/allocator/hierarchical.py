@@ -2,8 +2,7 @@
 
 The master reports every change of frameworks, agents, quota and weights here. It calls `allocate` to run one *cycle*,
 which shares out the free resources. Allocated resources are *held* by the framework, whether they are only offered or
-in use. They become free again when the master calls `recover_resources`. If a framework declines resources, a *filter*
-prevents the same resources from being offered to that framework for a while.
+in use. They become free again when the master calls `recover_resources`.
 
 This module keeps the books. `fairness.py` decides the order of the frameworks, and `cycle.py` decides what each
 framework gets.

@@ -7,8 +7,8 @@ Drivers log in with CRAM-MD5 (RFC 2195), which never sends the secret itself:
 2. The driver chooses CRAM-MD5, and the master sends a random challenge.
 3. The driver answers with its principal (user name) and an HMAC of the challenge, keyed with its secret.
 
-The master then remembers the principal under the scheduler's address, a `Pid` of the form `name@ip:port`.
-`receiver.py` looks up the principal for each later message from that address.
+The master then remembers the principal under the scheduler's address. `receiver.py` looks up the principal for each
+later message from that address.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Handles the messages that the Mesos master gets from schedulers that use libmesos' driver.
 
-The driver is the client in Apache Mesos' C++ library. This module checks each message of a driver, and passes it to the
-master's core (the state machine) as a call of the HTTP scheduler API. A rejected call raises `Refusal`.
+This module checks each message of a driver, and passes it to the master's core (the state machine) as a call of the
+HTTP scheduler API.
 
 The driver's protocol uses two one-way connections. The driver opens the first, and sends its messages on it. The master
 opens the second, the *link*, to the driver's address (`Pid`). A `DriverStream` sends the events of one subscription

@@ -1,9 +1,8 @@
 """Answers the calls of the Mesos master's operator API that read or change the maintenance schedule.
 
-`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each of these
-functions unpacks the call and passes it to a helper. Endpoints that predate the operator API, such as `/machine/down`,
-use the same helpers (see `older.py`). The helpers check the caller's permission, and leave the work to
-`master/maintenance.py`.
+Each function in `FUNCTIONS` unpacks its call and passes it to a helper. Endpoints that predate the operator API, such
+as `/machine/down`, use the same helpers (see `older.py`). The helpers check the caller's permission, and leave the work
+to `master/maintenance.py`.
 
 A function that makes a change returns an awaitable. Its result is the HTTP status, which is ready once the change is
 durable.

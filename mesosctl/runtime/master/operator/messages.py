@@ -2,9 +2,8 @@
 
 `reads.py` uses these messages for responses, and `subscribers.py` uses them for events.
 
-Reservations of resources have two formats. The old, *simple* format has a single `role`, and the *refined* format has a
-list of reservations. Frameworks may use either, but operators always get the refined format. `to_messages()` writes
-only the refined format. `to_messages(Form.ENDPOINT)` adds the fields of the simple format.
+Frameworks may use either format of reservations (see `Form`), but operators always get the refined format.
+`to_messages()` writes only the refined format. `to_messages(Form.ENDPOINT)` adds the fields of the simple format.
 """
 
 from __future__ import annotations

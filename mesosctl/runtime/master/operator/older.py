@@ -2,7 +2,7 @@
 
 Some endpoints take a JSON body. Others take a URL-encoded form whose values are JSON. Each handler parses its request,
 and then uses the same function as the corresponding call of `POST /api/v1`. A handler that makes a change returns only
-an HTTP status, and the response has no body. For an HTTP error, a handler raises Refusal.
+an HTTP status, and the response has no body.
 
 The routes of `/set-aside` are listed here too. They show and delete damaged records in the master's storage, which the
 master has skipped because it cannot read them.

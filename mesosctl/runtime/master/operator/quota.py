@@ -1,9 +1,8 @@
 """Answers the calls of the Mesos master's operator API that read or change the quota and the weights of roles.
 
-`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Most of these
-functions unpack the call and pass it to a helper. Endpoints that predate the operator API, such as `/quota`, use the
-same helpers (see `older.py`). This module checks the caller's permission, and leaves the work to `master/quota.py` and
-`master/weights.py`.
+Most functions in `FUNCTIONS` unpack their call and pass it to a helper. Endpoints that predate the operator API, such
+as `/quota`, use the same helpers (see `older.py`). This module checks the caller's permission, and leaves the work to
+`master/quota.py` and `master/weights.py`.
 
 A function that makes a change returns an awaitable. Its result is the HTTP status, which is ready once the change is
 durable.

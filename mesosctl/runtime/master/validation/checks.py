@@ -1,8 +1,5 @@
 """Validates the checks that a framework attaches to a task, before the master launches the task.
 
-A task can have two kinds of checks. A *health check* can get the task killed. The result of a general *check* is only
-reported to the framework.
-
 Each function returns a message that describes the first problem, or None if there is no problem. The messages and their
 order are the same as in Apache Mesos (src/common/validation.cpp).
 """

@@ -1,8 +1,7 @@
 """Checks whether a framework or an operator is authorized for an operation on reservations or persistent volumes.
 
-The master's access control lists (ACLs) say which actions, such as `reserve_resources`, each principal may perform. A
-`Permit` applies the ACLs to one principal. This module works out which actions an operation needs. It also keeps
-callers from creating reservations and volumes in another principal's name.
+This module works out which actions of the ACLs, such as `reserve_resources`, an operation needs. It also keeps callers
+from creating reservations and volumes in another principal's name.
 
 The functions accept both formats of a `Resource`: a list of `reservations`, or the older `role` with one `reservation`.
 """
