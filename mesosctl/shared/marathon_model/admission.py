@@ -6,14 +6,6 @@ fields, so that clients can be warned about them.
 
 When an app or a pod is updated, an unsupported field or an unworkable value is tolerated if the stored definition
 already has it. So an app that an earlier release of mesosctl accepted can still be scaled, restarted and rolled back.
-
-Each `Kind` of definition ("app", "pod" or "group") has a "field table" in `field_table.py`. The table lists every known
-field with its `Treatment`. These treatments matter here:
-
-- `Implemented`: the field works.
-- `Ignored`: the field has no effect, but that does no harm.
-- `RefusedField`: the field is not supported.
-- `OwnRole`: the field names a Mesos role, and may only name Marathon's own role.
 """
 
 from __future__ import annotations

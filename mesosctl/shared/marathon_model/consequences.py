@@ -115,8 +115,7 @@ def _list_vips(spec: RunSpec) -> Iterator[str]:
 
 def _find_changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
     """Yield the persistent volumes that exist before and after the change, and that grow or get another path."""
-    # Each of these dicts is keyed by the name under which a volume is stored. `shown_names` gives the name that users
-    # see instead: the mount path for an app's volume, and the declared name for a pod's volume.
+    # Each of these dicts is keyed by the name under which a volume is stored.
     old_paths = shown_names(before)
     old_sizes = defined_sizes(before)
     new_paths = shown_names(after)

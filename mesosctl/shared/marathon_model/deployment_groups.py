@@ -1,7 +1,6 @@
 """Decides how the ingress serves apps that have the same label `HAPROXY_DEPLOYMENT_GROUP`, as in a blue-green release.
 
-A "claim" is a host name or a service port that a route asks for. A route's "access" is its settings for who may reach
-the tasks, such as authentication and allowed networks.
+A route's "access" is its settings for who may reach the tasks, such as authentication and allowed networks.
 
 Several apps of a deployment group may claim the same host name, for example. If their routes have the same access, the
 routes form a "pool": requests for the host name are spread over the tasks of all these apps. If the access differs, one

@@ -4,8 +4,7 @@ In an update of a group, a list such as `apps` replaces the current list, and a 
 Each app in a list is a whole definition, not a partial update. Ids are relative to the group. These rules come from the
 original Marathon's RAML (types/group.raml) and its docs/application-groups.md.
 
-A "form" is a struct that holds the JSON as the client sent it, with None for what was left out. JSON of the wrong shape
-raises InvalidJson, and values that break a rule raise ValidationError.
+JSON of the wrong shape raises InvalidJson, and values that break a rule raise ValidationError.
 """
 
 from __future__ import annotations

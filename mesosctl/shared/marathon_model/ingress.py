@@ -1,8 +1,7 @@
 """Turns the `HAPROXY_` labels of an app into routes for the ingress, the cluster's HAProxy load balancer.
 
 The labels are compatible with marathon-lb. For example, `HAPROXY_0_VHOST` sets the host name for the app's first port.
-A "route" says how one port of an app is served. A "claim" is something that only one app can have: a service port, or a
-combination of a host name and a path. The module also finds wrong labels, and conflicts between the claims of two apps.
+The module also finds wrong labels, and conflicts between the claims of two apps.
 
 Two labels have "group" in their name, and neither means a Marathon group:
 
@@ -123,7 +122,10 @@ class Upstream(msgspec.Struct, frozen=True):
 
 
 class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
-    """How the ingress serves one port of an app. `_LABELS` shows which label sets which field."""
+    """How the ingress serves one port of an app. `_LABELS` shows which label sets which field.
+
+    Clients reach a route by its host names at the web ports (HTTP and HTTPS), or at its own service port.
+    """
 
     app: Annotated[str, Meta(pattern=r"\A/[a-z0-9/.-]+\Z")]
     index: Annotated[int, Meta(ge=0)]

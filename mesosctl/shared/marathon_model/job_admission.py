@@ -54,11 +54,11 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
 
     violations = [*_find_unknown_fields(raw, msgspec.to_builtins(job), path=""), *_check_job_rules(job)]
 
-    # Check the equivalent app. `form` is its JSON.
-    form = make_app_form(job)
-    parse = partial(parse_app, form, network_name=setup.network_name)
+    # Check the equivalent app.
+    app_json = make_app_form(job)
+    parse = partial(parse_app, app_json, network_name=setup.network_name)
     try:
-        admit("app", form, parse, setup, make_job_app(old) if old else None)
+        admit("app", app_json, parse, setup, make_job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
         # `_check_job_rules` has already checked the id, and the fields that have stricter minimums for jobs, such as
         # `cpus`. Do not report the same field a second time. An error in the id was reported as `/id`, but comes back

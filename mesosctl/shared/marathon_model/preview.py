@@ -1,9 +1,7 @@
 """Checks a change to apps, pods, groups and jobs on the client, for Marathon servers that offer no dry run.
 
 Since mesosctl 0.4, mesosctl's own Marathon has the endpoint `POST /v2/verdict` for dry runs. Earlier releases and the
-original Marathon lack that endpoint. This module computes the same kind of answer, a `Verdict`. A verdict has three
-parts: the reasons to refuse the change, the user's probable mistakes, and what the change would do. A `ChangeReview`
-collects these parts.
+original Marathon lack that endpoint. This module computes the same kind of answer, a `Verdict`.
 
 Without the server, the preview cannot take the user's rights, secrets or running deployments into account.
 """

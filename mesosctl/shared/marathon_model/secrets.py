@@ -1,7 +1,7 @@
 """Checks the names of secrets, and the ways in which apps and pods refer to them.
 
-A secret is a value that Marathon stores under a name such as `shop/db-password`. This secret belongs to the group
-`/shop`, and only apps and pods in that group may use it. This module never sees the values of secrets.
+A secret named `shop/db-password` belongs to the group `/shop`, and only apps and pods in that group may use it. This
+module never sees the values of secrets.
 
 The syntax follows Marathon's docs/secrets.md. A definition declares `secrets: {password: {source: shop/db-password}}`.
 Here `source` is the secret's name in Marathon's store, and `password` is its "local name". Environment variables and

@@ -2,8 +2,7 @@
 
 These checks take time linear in the size of their input, and run before any other validation. Later checks can
 therefore assume that a definition is within the limits. The functions with `excess` in their names return a list of
-violations, which is empty if nothing is too large. An `InputLimit` declares one limit, and `ServerLimits` has the
-values that this Marathon is configured with.
+violations, which is empty if nothing is too large.
 
 A stored definition may already be over a limit, for example because the limit was lowered. Such a definition can still
 be changed and scaled down, but cannot grow further.

@@ -4,9 +4,8 @@ A definition must always include every volume that its instances have. So a chan
 cannot drop it, shrink it or move it to another disk. A rollback follows the same rules: it restores an earlier
 definition, but keeps any volume that has been added or enlarged since then.
 
-An app or a pod with persistent volumes is called "resident". Throughout this module, `existing` lists the volumes that
-its instances really have, which may lag behind the definition. If a volume's size differs between instances, `existing`
-has the largest size.
+Throughout this module, `existing` lists the volumes that an app's or a pod's instances really have, which may lag
+behind the definition. If a volume's size differs between instances, `existing` has the largest size.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The responses of `/v2/volumes`, which lists the instances of apps and pods that have persistent volumes.
 
-Such an instance is called a "resident", and its set of volumes on one agent is a "site". To move a resident to another
-agent, Marathon reserves a "spare" site on that agent. Once the data has been copied, Marathon switches the instance to
-the spare site. docs/hosts.md describes moves for users.
+docs/hosts.md describes moves for users.
 
 Versions such as 0.7 are releases of mesosctl, which includes its own Marathon.
 """

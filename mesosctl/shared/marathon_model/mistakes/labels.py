@@ -9,9 +9,6 @@ Most checks concern the ingress, the cluster's HAProxy load balancer, which read
     HAPROXY_GROUP=external              selects the load balancers that serve the app
     HAPROXY_0_VHOST=shop.example.com    gives a host name to the app's port with the index 0
     HAPROXY_0_PORT=10001                makes the ingress forward its own port 10001 (the "service port") to that port
-
-`compute_exposure` parses these labels into a "route" for each port of the app. A route's `groups` are its values of
-`HAPROXY_GROUP`. They have nothing to do with the class `Group`, which is a folder in Marathon's tree of apps.
 """
 
 from __future__ import annotations
