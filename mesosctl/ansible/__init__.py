@@ -1,9 +1,8 @@
 """The Python behind mesosctl's Ansible roles: their action plugins, and a dynamic inventory for Ansible.
 
-A *component* is a part of the stack that mesosctl manages, such as ZooKeeper or the proxy settings. The roles only say
-which components a host gets, and in which order. The components, their templates and their checks are those of
-`mesosctl bootstrap`, run over Ansible's own connections. A host therefore ends up the same either way, and neither
-tool finds anything to change after the other.
+The roles only say which components a host gets, and in which order. The components, their templates and their checks
+are those of `mesosctl bootstrap`, run over Ansible's own connections. A host therefore ends up the same either way, and
+neither tool finds anything to change after the other.
 
 A playbook runs like this:
 

@@ -10,8 +10,7 @@ The argument `chapters` lists components, despite its name.
 If `inventory` is empty, the settings come from the variable `mesosctl_cluster` (see `mesosctl.ansible.variables`).
 
 The action supports check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first time
-that a playbook uses the action, mesosctl's safety checks run for the whole cluster. The object that runs those checks
-is called `gate` in the code.
+that a playbook uses the action, mesosctl's safety checks run for the whole cluster.
 
 Some services need a rolling restart, one host after another (`roles/common/tasks/service.yml`). Another action,
 `mesosctl_turns`, computes the order of the hosts. These arguments are for rolling restarts:

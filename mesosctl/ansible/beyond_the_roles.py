@@ -53,7 +53,6 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
     once, so this function checks the whole change.
     """
     if survey.changes_members:
-        # `survey.ensembles` has the facts of the selected hosts, and of their fellow ZooKeeper servers and masters.
         for problem in zookeeper_members.find_refusals(survey.cluster, survey.ensembles):
             yield replace(problem, fix=f"{_USE_BOOTSTRAP_ADVICE}. Or change one server in each run")
 
@@ -79,7 +78,6 @@ def _check_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
         # The playbook reads mesosctl's inventory file, in which mesosctl's commands keep `lost_hosts` up to date.
         return
 
-    # `facts.record` tells what a host has stored about its cluster.
     blocked = {address for facts in survey.facts.values() for address in facts.record.lost_hosts}
     if forgotten := sorted(blocked - set(cluster.lost_hosts)):
         what = f"the cluster blocks {', '.join(forgotten)} as permanently lost, and this playbook would lift that block"

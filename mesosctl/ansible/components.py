@@ -1,12 +1,5 @@
 """Applies components to one host, over the connection of an Ansible task.
 
-Before the first task of a playbook writes anything, a `Gate` gathers facts from all hosts and runs safety checks on
-those facts. If the checks pass, the gate gives every task the same `Admission`, an object that holds the checked
-cluster.
-
-Some tasks also deliver the cluster record. Each change to the record gets a new revision number. The record is stored
-on the hosts of ZooKeeper and the masters. The machine that runs Ansible ("this machine") caches a copy.
-
 Names in the code use "login" for an agent's credential.
 """
 

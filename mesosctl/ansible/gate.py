@@ -6,9 +6,6 @@ checks on those facts. A failed check is a refusal, and stops the playbook. If a
 
 A task cannot know which roles and plays follow it. So the playbook is checked as if it were a complete bootstrap of all
 hosts within Ansible's `--limit`.
-
-The survey also reads the cluster *record*, a document that lists the cluster's id and members. The record is kept by
-the hosts of ZooKeeper and the masters. The machine that runs Ansible caches a copy.
 """
 
 from __future__ import annotations

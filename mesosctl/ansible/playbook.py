@@ -5,8 +5,7 @@ case, the variable `mesosctl_cluster` (`variables.SETTINGS`) has the cluster's s
 (`variables.HOST`) has the settings of one host. Ansible's inventory may also have hosts that do not belong to the
 cluster. The code calls them *outsiders*, and the cluster's hosts *members*.
 
-A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two. `Playbook`
-also builds the `Gate`, the object that runs the safety checks once for all tasks.
+A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two.
 """
 
 from __future__ import annotations
