@@ -1,8 +1,7 @@
 """Runs the operations that need no SSH, because they only call Marathon or write files on this machine.
 
-An operation first makes a plan, and then applies the plan. The functions here drive these steps: make the plan, show
-it, ask for confirmation, apply it, and show the result. The operation's *view* (`view.py`) does the printing. For
-operations on hosts, `Session.perform` drives the same steps.
+The functions here drive these steps: make the plan, show it, ask for confirmation, apply it, and show the result. The
+operation's *view* (`view.py`) does the printing. For operations on hosts, `Session.perform` drives the same steps.
 
 The type variables `P`, `E` and `R` stand for an operation's plan, its progress events, and its result.
 """

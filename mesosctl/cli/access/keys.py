@@ -1,11 +1,4 @@
-"""Defines the `mesosctl keys` commands, which manage the SSH keys that mesosctl creates for a cluster.
-
-There are two keys. mesosctl uses the *operator's key* to log in to the hosts. The masters use the *nodes' key* to reach
-the other hosts.
-
-This module only parses arguments and prints results. Each command passes an operation from `operations/access/keys.py`
-to `Session.perform`, together with a view object that prints the operation's plan and result.
-"""
+"""Defines the `mesosctl keys` commands, which manage the SSH keys that mesosctl creates for a cluster."""
 
 from __future__ import annotations
 

@@ -5,8 +5,6 @@ The command does one of three things (`SecureChange`):
 - TURN_ON: secure a cluster that is not secured yet.
 - ROTATE: replace the certificates and passwords of a secured cluster. This needs `--rotate`.
 - BOOTSTRAP: the inventory already has `secure: true`, so only apply the inventory, like `mesosctl bootstrap`.
-
-This module only parses arguments and prints results. The work is done in `operations/access/secure.py`.
 """
 
 from __future__ import annotations
@@ -169,7 +167,6 @@ def _describe_plan(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> 
     elif change is SecureChange.TURN_ON:
         echo(f"\n{cluster.path.name}: secure: true", wrap=True)
 
-    # `is_running` is set only if security is being turned on and the masters have already been started.
     if plan.is_running:
         echo("Services will restart one at a time, twice (ZooKeeper up to three times).", wrap=True)
         echo("Tasks will keep running.", wrap=True)

@@ -2,10 +2,6 @@
 
 An account is valid for Marathon, the masters and the web UI of a secured cluster. The help texts call an account a
 "login". Its *level* (admin, deploy or read) decides what the account may do.
-
-This module only parses arguments and prints results. `add` and `remove` pass an operation from
-`operations/access/users.py` to `Session.perform`, together with a view object that prints the operation's plan and
-outcome.
 """
 
 from __future__ import annotations
@@ -132,7 +128,6 @@ class AddUserView(UserView):
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
         name = plan.user.name
-        # `plan.question` is the confirmation prompt. There is a prompt only if an existing user is replaced.
         if plan.question:
             rights = _describe_rights(plan.user)
             echo(f"{name} will get a new password and the level {rights}. The old one will stop working.")

@@ -1,11 +1,6 @@
 """Defines `mesosctl app apply`, which makes Marathon's apps, pods, groups and jobs match the user's files.
 
-If the new versions do not work, the change is rolled back. This module only parses arguments and prints the plan and
-the results, in `ApplyView`. The work is done in `operations/apps/apply.py`.
-
-Before anything changes, Marathon validates the files in a dry run. The result is `plan.verdict`, which lists
-*findings*: errors, probable mistakes and warnings. The user can override a probable mistake with `--accept ID`, and the
-command gets these ids as `accepted`.
+If the new versions do not work, the change is rolled back. The work is done in `operations/apps/apply.py`.
 """
 
 from __future__ import annotations
@@ -186,7 +181,6 @@ class ApplyView(AppsView[ApplyPlan]):
 
 def _describe_group_change(group: GroupChange) -> str:
     """Return the end of the sentence "the group ID will …"."""
-    # `before` and `after` are the group's dependencies before and after the change.
     if group.after or group.before:
         return f"depend on {', '.join(group.after) or 'nothing'}"
     return "be created"

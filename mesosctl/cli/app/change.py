@@ -1,15 +1,4 @@
-"""Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`.
-
-Each command builds an operation from `operations/apps`, and runs it with a *view*, an object that prints the plan and
-the progress. The views here override two methods. `show_change` prints what happens to the app, and returns whether the
-base class should also print the consequences that Marathon predicts. `build_app_fields` adds fields to the app's entry
-in the JSON or YAML output.
-
-Marathon rejects a change that looks like a mistake. The user can override such a rejection with `--accept ID`, and the
-commands get these ids as `accepted`.
-
-None of these commands asks for confirmation. `ignored_yes_option` lets a script pass `--yes` anyway.
-"""
+"""Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`."""
 
 from __future__ import annotations
 

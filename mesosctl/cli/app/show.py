@@ -87,15 +87,12 @@ def _show_details(app: AppDetails) -> None:
     echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=STATUS_COLOURS.get(state.status))
     echo(f"version {state.version}{format_ago(state.version)}", escape=True)
 
-    # `app.access` tells how the app is reached, and where its volumes are.
     for line in format_access(app.access):
         echo(line, escape=True)
     for volume in app.access.volumes:
         echo(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)", escape=True)
     for line in format_access_warnings(app.access):
         echo(line, escape=True, colour="yellow")
-    # `may_run_twice` means that the app's definition contradicts itself. A label says that only one instance may ever
-    # run. Yet Marathon would start a second instance if the first one's host became unreachable.
     if app.may_run_twice:
         echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
 

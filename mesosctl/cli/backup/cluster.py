@@ -1,13 +1,6 @@
 """The commands `mesosctl backup` and `mesosctl restore`, which save a cluster in one encrypted file and bring it back.
 
-This module only parses the options and prints the results. The work is done by *operations* in `operations/backup/` and
-`operations/recovery/`. An operation first returns a plan. After the user has confirmed the plan, the operation applies
-the plan and returns an outcome. The `View` classes here turn plan and outcome into text, and into the JSON of
-`--output`.
-
-In this module, `archive` is the contents of a backup file. `archive.data` is the part that was copied from ZooKeeper,
-and the module `trees` reads apps, jobs and settings from that part. To *fill* a persistent volume is to write the
-backup's data into the volume.
+The work is done in `operations/backup/` and `operations/recovery/`.
 """
 
 from __future__ import annotations

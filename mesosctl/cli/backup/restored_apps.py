@@ -1,16 +1,6 @@
 """The output of `mesosctl restore --app`, which restores single apps from a backup into a running cluster.
 
-The operation in `operations/recovery/apps/` makes a plan, and this module turns the plan into text and JSON. The plan
-has an `AppPlan` for each app, with these parts:
-
-    saved        The app as it is in the backup. `saved.instances` are the instances whose volumes were saved.
-    comeback     Set if the app is missing from the cluster, and will be created again.
-    obstacle     Set if a missing app cannot run, and will be created with 0 instances. The value is the reason.
-    refill       Set if the backup's data will be written into the app's volumes.
-    loss         Set if the app has lost a volume since the backup, and runs with an empty volume instead.
-    unavailable  The instances whose volumes no agent reports. An instance's `site` tells where its volumes were.
-
-An agent keeps destroyed volumes for a while in a *trash* folder. `volume.entry` is a volume's id in the trash.
+The operation in `operations/recovery/apps/` makes a plan, and this module turns the plan into text and JSON.
 """
 
 from __future__ import annotations
@@ -229,8 +219,6 @@ def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
             else:
                 yield f"{owner}: {_describe_saved_volume(volume)} will be filled before its instance starts"
 
-    # `refill.targets` are the existing instances that receive data. `refill.added` counts the instances that must be
-    # added because the backup has more instances than the app.
     if running := [target for target in refill.targets if not target.stopped]:
         yield f"{refill.app}: {plural(len(running), 'instance')} will be stopped until all volumes are filled"
     if refill.added and not app.comeback:
@@ -266,8 +254,6 @@ def _suggest_next_step(app: AppPlan) -> str:
     if app.obstacle is Obstacle.OTHER_MESOS:
         return f"{id} is scaled to 0. Next: apply a corrected definition"
 
-    # `app.instances` is the number of instances after the restore, and `app.saved.spec.instances` is the number in the
-    # backup.
     needs_scaling_up = not app.instances and app.saved.spec.instances
     return f"{id} is scaled to 0. Next: {scale}" if app.refill and needs_scaling_up else ""
 

@@ -1,11 +1,6 @@
 """The commands `mesosctl job apply` and `mesosctl job destroy`, which change the jobs that Marathon stores.
 
-The commands only parse their arguments. The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints
-the plans and results.
-
-`job apply` refuses a definition that looks like a mistake. The user can override that with `--accept ID`, and the
-command gets these ids as `accepted`. `job apply` never asks for confirmation, but `ignored_yes_option` lets a script
-pass `--yes` anyway.
+The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints the plans and results.
 """
 
 from __future__ import annotations

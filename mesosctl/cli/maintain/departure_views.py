@@ -1,14 +1,4 @@
-"""Prints the plans and results of `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster.
-
-A view (see `cli/view.py`) turns an operation's plan and outcome into text for people, and into a *document* for
-`--output json` or `yaml`. There are three kinds of plan:
-
-- An `Update` reconfigures the hosts that stay.
-- A `Departure` is the plan of `remove`. It is an `Update` that also describes the leaving host. `holdings` has that
-  host's tasks and volumes, and `moves` tells how the tasks will move to other agents. `force` means that the host is
-  permanently lost, and will not be contacted.
-- A `Succession` is the plan of `replace`. It consists of the new host and the `Departure` of the old host.
-"""
+"""Prints the plans and results of `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster."""
 
 from __future__ import annotations
 

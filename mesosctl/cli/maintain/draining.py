@@ -1,12 +1,6 @@
 """Options and output that are shared by the commands that drain an agent: `drain`, `remove`, `replace` and `patch`.
 
-To drain an agent is to move its tasks to other agents. This module prints the plan for a drain as text, and converts
-the plan for JSON or YAML output. The plan is an object of the class `Moves`, with these attributes:
-
-- `moves` has a `Move` for each app or pod with tasks on the agent. `Move.replaced` lists the tasks that get a
-  replacement before they are stopped. `Move.killed` counts the tasks that are stopped without a replacement.
-- `runs` lists the job runs (executions of a job) that are active on the agent.
-- `others` lists the frameworks other than Marathon that have tasks on the agent.
+This module prints the plan for a drain as text, and converts the plan for JSON or YAML output.
 """
 
 from __future__ import annotations

@@ -1,11 +1,6 @@
 """The commands `mesosctl upgrade` and `mesosctl rollback`, which change the version of Mesos, ZooKeeper and Marathon.
 
-An upgrade starts with a "canary": a host that gets the new version first, and must work before the others follow. The
-hosts keep the previous version for `rollback` until the upgrade is "finalized" with `upgrade --finalize`.
-
-The work is done in `operations/upgrade/`. Each command has a view class that prints the plan, and advises what to run
-next. The base class also prints a summary of what happened on the hosts, if `has_summary` returns True. In a plan,
-`before` is the current status of each host, and `report` is the result of a dry run.
+The work is done in `operations/upgrade/`.
 """
 
 from __future__ import annotations
@@ -171,7 +166,6 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
     """The view of `upgrade --finalize`."""
 
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
-        # `plan.upgraded` has the status of the hosts. It is empty if there is nothing to finalize.
         if plan.upgraded:
             for line in versions.format_current_versions(self.cluster, plan.upgraded):
                 echo(line, wrap=True)

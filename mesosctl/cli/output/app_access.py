@@ -46,7 +46,6 @@ def format_access_warnings(access: AppAccess) -> list[str]:
         subject = url.url or f"the port with index {url.port_index}"
         texts.append(f"{subject} is not served: {url.message}")
     for url in access.unconfirmed:
-        # `required` means that the app's Marathon labels explicitly request this URL.
         if url.required:
             texts.append(f"it is unknown whether the ingress serves this app: {url.message}")
     for warning in access.warnings:

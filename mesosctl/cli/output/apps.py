@@ -1,9 +1,8 @@
 """`AppsView`, the base class that prints the plan, progress and result of every command that changes Marathon apps.
 
-Such a command first makes a plan, and asks Marathon to check the planned change. Marathon's answer is `plan.verdict`,
-which lists any reasons for refusing the change, any warnings, and the change's consequences. The command then carries
-out the plan, and sends events to the view. For example, while the command watches a deployment, it sends a `Snapshot`
-of the apps' current state after each poll.
+Such a command first makes a plan, and asks Marathon to check the planned change. The command then carries out the plan,
+and sends events to the view. For example, while the command watches a deployment, it sends a `Snapshot` of the apps'
+current state after each poll.
 
 The view prints the plan and the events as text. For `--output json` or `yaml`, the view also collects them in a
 dictionary, the "document".
@@ -154,7 +153,6 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
             **build_verdict_document(plan.verdict),
         }
         document["replaced_deployments"] = [running.id for running in plan.replaced]
-        # `holdings` lists, for each agent, the tasks and volumes of the apps that will be destroyed.
         if plan.losses and plan.losses.holdings is not None:
             document |= build_holdings_document(plan.losses.holdings)
 
@@ -169,8 +167,6 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         A quiet command prints only the warnings, and only if something is wrong with the app.
         """
-        # `report.doubts` are reasons why the app may not work. `has_loss_warning` is true if Marathon warns that the
-        # app has lost work or will lose data.
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
         if report.port_mistake:
             warnings.append(f"note: {report.port_mistake}")
@@ -199,8 +195,6 @@ def will(dry_run: bool) -> str:
 
 def _show_losses(losses: DestructionLosses) -> None:
     """Print the tasks and persistent volumes that are lost when apps are destroyed."""
-    # `holdings` lists the apps' tasks and volumes on each agent. Without an inventory file, mesosctl cannot find the
-    # agents, and `holdings` is None.
     if losses.holdings is None:
         for id in losses.with_volumes:
             echo(

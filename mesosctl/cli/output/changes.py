@@ -1,8 +1,6 @@
 """Formats the changes that a command has made on the hosts, or that a dry run would make.
 
-A command such as `mesosctl bootstrap` works in stages, such as setting up ZooKeeper and then the masters. Its `Report`
-has a `Result` for each file, package or service on each host. This module lists the changes stage by stage. A change
-that is the same on several hosts is shown only once.
+This module lists the changes stage by stage. A change that is the same on several hosts is shown only once.
 
 `plan_overview.py` formats the shorter plan, which says what the changes mean.
 """

@@ -1,8 +1,5 @@
 """Prints the output of `mesosctl job apply` and `mesosctl job destroy`.
 
-Each command has a view class here. The view prints the command's plan, and then an event for each job that has been
-changed. The base class collects these events in `self.events`.
-
 The method `document` builds the data for `--output json` or `yaml`. In a dry run, it lists the planned changes.
 Otherwise it lists the events, so the list is correct even if the command has failed halfway.
 """

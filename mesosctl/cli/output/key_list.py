@@ -53,8 +53,6 @@ def list_warnings(listing: KeyList, cluster_name: str) -> Iterator[str]:
     if not any(key.public for key in listing.keys):
         yield f"{cluster_name} has no keys yet; create them with: mesosctl keys push"
 
-    # `search.failures` has the hosts that could not be searched at all. For the remaining hosts, `unsearched` has the
-    # accounts whose files could not be read. `commands` has the hosts on which sshd has an AuthorizedKeysCommand.
     search = listing.search
     for cause in dict.fromkeys(failure.cause for failure in search.failures.values()):
         hosts = [host for host, failure in search.failures.items() if failure.cause == cause]

@@ -138,8 +138,6 @@ def build_secret_document(secret: SecretStatus) -> dict[str, object]:
 
 
 def _build_row(secret: SecretStatus) -> tuple[str, ...]:
-    # `used_by` has the ids of the apps and jobs that use the secret. `describe_consumer` formats such an id for
-    # display.
     consumers = (
         f"{id} (old value)" if id in secret.outdated else secret.describe_consumer(id) for id in secret.used_by
     )

@@ -1,7 +1,6 @@
 """Prints the summary at the end of a command such as `mesosctl bootstrap`, and chooses the command's exit code.
 
-Such a command works on the hosts in stages. Its `Report` has a result for each resource (a file, a package, a
-service …) in each stage on each host. Secrets are already masked in the report.
+Secrets are already masked in the command's `Report`.
 
 The text form of the summary fits on one screen. With `--output json`, standard output has only the following document:
 

@@ -1,13 +1,6 @@
 """Formats the tasks that a plan will kill and the persistent volumes that it will destroy, as text and as JSON.
 
 Commands such as `mesosctl app destroy`, `remove` and `reset` print these lists before they ask for confirmation.
-
-When a volume is destroyed, its agent keeps the data in a trash folder for a while. Such a trashed volume is also called
-a trash entry, and `volume.entry` is its id in the trash. A volume that has not been destroyed is "live", and its
-`entry` is "".
-
-Several functions take one `Holdings` object for each agent. That object lists the agent's tasks, live volumes and
-trashed volumes.
 """
 
 from __future__ import annotations
@@ -96,7 +89,6 @@ def format_endangered_entry(endangered: EndangeredEntry) -> str:
     """
     condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
     fate = f"may be deleted to make room for the new data{condition}"
-    # `way_out` names the commands that export the volume and that free its space.
     return click.style(f"{describe_volume(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
 
 

@@ -1,12 +1,4 @@
-"""Prints Marathon's assessment of a planned change to apps, pods or jobs, and converts it for JSON output.
-
-Before mesosctl applies a change, it asks Marathon what would happen. The answer is a `Verdict`. It lists the
-consequences of the change, such as a URL that will no longer be served. It also lists three kinds of findings:
-
-- `refusals` make the command fail. They appear in the command's error message, so this module does not print them.
-- `mistakes` are probable errors in a definition. They make the command fail unless the user passes `--accept`.
-- `warnings` are only printed.
-"""
+"""Prints Marathon's assessment of a planned change to apps, pods or jobs, and converts it for JSON output."""
 
 from __future__ import annotations
 
@@ -42,7 +34,6 @@ def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
     """Print the verdict's warnings. A mistake is printed as a warning too, if the user has `accepted` its code."""
     accepted_mistakes = [mistake for mistake in verdict.mistakes if mistake.code in accepted]
     for finding in (*accepted_mistakes, *verdict.warnings):
-        # `finding.id` is the app, pod or job, and is empty for a finding about the whole change.
         text = ": ".join(filter(None, ("warning", finding.id, describe_finding(finding))))
         echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
 
@@ -69,8 +60,7 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
         yield f"the service port {port} {will} no longer be served", "red"
     for name in (*consequences.names.lost, *consequences.vips.lost):
         yield f"{name} {will} no longer resolve", "red"
-    # `action` is the kind of change. Skip the volumes of an app that is destroyed, because the command already lists
-    # them elsewhere.
+    # Skip the volumes of an app that is destroyed, because the command already lists them elsewhere.
     if consequences.action != "destroy":
         for volume in consequences.volumes.lost:
             yield f"the volume {volume} {will} be released, with its data", "red"

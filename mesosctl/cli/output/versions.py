@@ -77,8 +77,7 @@ def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
         yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
         yield f"  → {unfinished_upgrade.FINISH}"
     elif upgraded := [host for host in hosts if host.former_version]:
-        # `former_version` is the version that a rollback would restore. Hosts that run only ZooKeeper are skipped,
-        # because they have no Mesos version.
+        # Hosts that run only ZooKeeper are skipped, because they have no Mesos version.
         former = {host.host: host.former_version for host in upgraded if host.version}
         has_version_changed = any(host.version not in ("", host.former_version) for host in upgraded)
         # Hosts keep no note of the previous version if Mesos comes from OS packages.

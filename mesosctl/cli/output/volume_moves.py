@@ -1,12 +1,4 @@
-"""Formats what happens to the persistent volumes of a host that is removed from the cluster.
-
-The input is a `Departure`, which is the plan for removing the host. `plan.holdings` lists the volumes that the host's
-agent has now. Each volume either moves to another agent (`plan.volumes.moves`), stays on the removed host's disk
-(`plan.kept`), or is deleted. If a volume does not move, its app loses access to the data. `plan.volumes.losses` lists
-these cases.
-
-The functions return lines of text, or fields of the command's JSON output.
-"""
+"""Formats what happens to the persistent volumes of a host that is removed from the cluster."""
 
 from __future__ import annotations
 

@@ -4,10 +4,6 @@ The servers that still have data are the "survivors". There are two ways to reco
 lost for good, `RecoverQuorum` rebuilds ZooKeeper from the survivors, without the listed hosts. Listing no hosts means
 that the other servers were only reinstalled or emptied. `RefillServers` then gives those servers a copy of the
 survivors' data.
-
-The two view classes here only print the plans and the results. In both kinds of plan, `newest` is the survivor with the
-newest data. Even that data may lack recent tasks and volumes. Marathon will kill those tasks and release those volumes,
-and the plan lists them as `losses`.
 """
 
 from __future__ import annotations

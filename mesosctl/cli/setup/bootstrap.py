@@ -2,10 +2,6 @@
 
 `bootstrap` installs and configures the cluster that the inventory file declares. `plan` only shows what `bootstrap`
 would change, and `reset` undoes the installation.
-
-Each command creates two objects. The operation, such as `Bootstrap`, decides what happens on the hosts. The view, such
-as `BootstrapView` below, only prints. `Session.perform` takes both objects. It makes the plan, shows the plan, asks for
-confirmation, and applies the plan. The docstring of a command is its text for --help.
 """
 
 from __future__ import annotations

@@ -3,9 +3,7 @@
 mesosctl connects only to hosts whose keys are stored on this machine. `list` shows the stored keys. `trust` fetches the
 hosts' keys and stores them.
 
-"Server" here means any SSH server, whether it is a host of the cluster or a bastion. A `HostKeyScan` describes one
-server. The scan has the server's stored keys (`stored`). If the server was contacted, the scan also has the key that
-the server presented (`key`).
+"Server" here means any SSH server, whether it is a host of the cluster or a bastion.
 """
 
 from __future__ import annotations

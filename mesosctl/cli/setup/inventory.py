@@ -152,7 +152,6 @@ def init(
         refuse_existing(Path(output))
         output, success_code = "-", ExitCode.CHANGES_PENDING
 
-    # `existing` is the option --from: the hosts already run a cluster, and the inventory will describe it.
     if existing:
         from mesosctl.cli.setup.takeover import take_over
 

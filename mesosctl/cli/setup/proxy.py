@@ -7,9 +7,6 @@ Each tool on a host, such as apt, git or Docker, has its own proxy configuration
 - `test` finds out whether each tool reaches an address directly or through the proxy. Each answer is a `Route`. The
   hosts also try to log in to the proxy, and each attempt is a `ProxyTrial`. The whole result is a `RoutesReview`.
 
-A host may have a configuration file that mesosctl did not write, and that takes precedence over mesosctl's settings.
-`show` and `test` report each such file as a `ProxyOverride`.
-
 With `--output json`, `show` and `test` print this:
 
     {"cluster": name, "hosts": {NAME: [ITEM]}, "overrides": {NAME: [ProxyOverride]}, "failures": {NAME: …}}

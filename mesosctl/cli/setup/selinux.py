@@ -72,8 +72,6 @@ def _show_modes(run: Run) -> None:
         columns = f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"
         echo(f"{host.name:<{width}}{columns}")
 
-    # `omits_selinux` means that the inventory sets no SELinux mode. The default mode then applies, except on hosts
-    # where SELinux is disabled.
     suffix = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
     echo(f"\nThe inventory declares: {run.cluster.selinux.value}{suffix}")
 

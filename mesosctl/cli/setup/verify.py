@@ -1,8 +1,6 @@
 """The command `mesosctl verify`, which checks that an installed cluster works, and reports as text, JSON or JUnit XML.
 
-The checks themselves are in `mesosctl.verify`. A `VerifyResult` holds the outcomes of all checks on one host, or on the
-cluster as a whole. Each check belongs to a chapter of `docs/install-guide.md`. An `Omission` records a chapter that was
-not checked, and why.
+The checks themselves are in `mesosctl.verify`.
 
 The JSON output calls a check a "promise". A promise is "held" if the check passed, and "broken" if it failed:
 

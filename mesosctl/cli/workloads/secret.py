@@ -1,11 +1,4 @@
-"""The commands `mesosctl secret set`, `list`, `rollback` and `remove`.
-
-Each command that changes a secret creates an operation, which does the work, and a view, which prints.
-`perform_on_marathon` then runs the operation.
-
-Commands that never ask for confirmation accept and ignore --yes (`ignored_yes_option`), so that a script can pass --yes
-to every command.
-"""
+"""The commands `mesosctl secret set`, `list`, `rollback` and `remove`."""
 
 from __future__ import annotations
 
@@ -110,7 +103,6 @@ def list_(connection: ClusterConnection) -> ExitCode:
     """
     secrets = list_secrets(connection)
     views.show_secrets(secrets, connection.name)
-    # `problem` is set if Marathon cannot decrypt the secret.
     code = ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK
     # `conclude` prints the JSON or YAML document if --output asks for one, and returns the exit code.
     return conclude(

@@ -1,11 +1,9 @@
 """The commands `mesosctl volume list`, `export`, `import`, `restore` and `purge`, for the persistent volumes of apps.
 
 `export` and `import` copy a volume to and from a tar file. `restore` and `purge` work on the trash, a folder in which
-agents can keep the volumes of destroyed apps for a while. A volume in the trash is also called an entry, and
-`volume.entry` is its id in the trash. For a live volume, `volume.entry` is "".
+agents can keep the volumes of destroyed apps for a while.
 
-The commands here only parse their options. Operations such as `ExportVolume` do the work, and the views in
-`volume_views.py` print the plans and results.
+Operations such as `ExportVolume` do the work, and the views in `volume_views.py` print the plans and results.
 """
 
 from __future__ import annotations
@@ -123,7 +121,6 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
         echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
     if any(volume.is_over_size for volume in volumes):
         echo("! larger than its size, which is not a limit: it uses disk that other apps may reserve", err=True)
-    # `trash_keeps` is false if the disk is so full that the agent may delete the entry before it expires.
     if full_hosts := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
         hosts = host_list(list(dict.fromkeys(full_hosts)), 60)
         echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)

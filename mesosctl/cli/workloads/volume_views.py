@@ -154,8 +154,6 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
         # If nothing is pending, the entry already has the claim, and there is nothing to print.
         elif plan.pending:
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
-            # `trash_keeps` is false if the disk is so full that the agent may delete the entry, and the phrase
-            # `TOO_FULL_FOR_TRASH` says so. `trash_caveat` returns a milder warning if the disk is nearly full.
             if not plan.entry.trash_keeps():
                 echo(f"  until then it {TOO_FULL_FOR_TRASH}")
             elif caveat := plan.entry.trash_caveat():
