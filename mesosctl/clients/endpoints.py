@@ -1,8 +1,5 @@
 """Derives the URLs, CA certificates and credentials of a cluster's Marathon, masters and agents from its inventory.
 
-A cluster is either open or secured. In a secured cluster, mesosctl manages the certificates and passwords, and keeps
-them in the vault.
-
 Securing an open cluster takes several rounds of restarts. During that transition, `cluster.moving` is true, and some
 services may not use TLS yet. `cluster.secure` is then a string instead of a bool. So only `cluster.secure is True`
 means that the cluster is fully secured.

@@ -1,15 +1,9 @@
 """A client of Marathon's `/v2/volumes`, which stops and moves instances so that mesosctl can copy their volumes.
 
 Backups, restores and moves of persistent volumes use this client. Only the Marathon that comes with mesosctl has the
-API. An instance of an app or a pod that has persistent volumes is called a *resident*, and is reported as a `Resident`:
+API.
 
-    site           the volumes that the instance uses, and the agent that they are on
-    spare          a second set of volumes on another agent, which exists only during a move
-    suspended      whether the app was scaled down, so that the instance keeps its volumes without running
-    incarnation    a counter that grows each time the instance's task is restarted or crashes
-
-A *hold* keeps a resident stopped. A hold can have a *lease*: the hold then expires after some time, unless the client
-renews it.
+A hold can have a *lease*: the hold then expires after some time, unless the client renews it.
 
 Moving an instance takes five steps. Create the spare volumes with `move`, hold the instance, copy the data, start the
 instance on the copy with `switch`, and release the old volumes with `finish`.
