@@ -2,9 +2,6 @@
 
 A change is either a file with a definition, or an *assignment*: `KEY=VALUE` sets a field, and `KEY-` removes it. A key
 is a dotted path into the JSON, such as `env.DEBUG` or `container.portMappings.0.hostPort`.
-
-`ADDED_FIELDS` are the read-only fields that Marathon adds when it reports an app, such as `tasks`. They cannot be
-changed.
 """
 
 from __future__ import annotations
