@@ -1,4 +1,4 @@
-"""Packs the runtime into an archive for a host. The runtime is mesosctl's own implementation of Mesos and Marathon.
+"""Packs the runtime into an archive for a host.
 
 The archive is called a *bundle*. A separate bundle is needed for each `Platform`, which is a combination of a Python,
 a CPU architecture and a C library. A bundle is laid out like an installation prefix of Apache Mesos:

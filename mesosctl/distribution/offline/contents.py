@@ -1,4 +1,4 @@
-"""Reads and writes offline bundles. A bundle is one file with everything that hosts without internet access need.
+"""Reads and writes offline bundles.
 
 A bundle is an uncompressed tar archive. Its first member, `manifest.json`, describes all the other members:
 

@@ -1,8 +1,5 @@
 """Creates an offline bundle, for `mesosctl bundle create`.
 
-A bundle is one file with the packages, tarballs and Docker images that hosts without internet access need. The bundle
-also contains the "runtime", mesosctl's own implementation of Mesos in Python.
-
 `BundleMaker` works out what is needed, and downloads it into a working folder. `make_bundle` then writes the file. The
 downloads stay in the working folder until the bundle is written, so that an interrupted run can resume.
 """
@@ -189,7 +186,6 @@ class BundleMaker:
 
         for facts in host_facts:
             for host in self.cluster.hosts:
-                # `runs_bundled` says whether the host runs mesosctl's runtime.
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
                     platforms[platform] = None
         return list(platforms)

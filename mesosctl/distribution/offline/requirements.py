@@ -144,8 +144,8 @@ def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[Sign
     if cluster.with_role(Role.AGENT) and docker.choose_engine_source(cluster, facts) == "docker":
         needed.append(SignedRepository("docker", *docker.locate_repository_and_key(cluster, facts)))
 
-    # `cluster.distribution` says which build of Mesos to install. For Clusterd, a third party's build, the repository
-    # depends on the system, and `resolve_packages` fills in that repository. Any other build is returned unchanged.
+    # For Clusterd, a third party's build, the repository depends on the system, and `resolve_packages` fills in that
+    # repository. Any other build is returned unchanged.
     if isinstance(mesos, MesosPackages):
         mesos = clusterd.resolve_packages(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
