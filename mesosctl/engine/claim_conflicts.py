@@ -1,7 +1,6 @@
 """Checks whether another program on a host already uses the files, directories or ports that mesosctl needs.
 
-A `Claims` object lists the systemd units, files, directories and ports that mesosctl needs on one host. Most of these
-claims need no check. The host keeps a record of the paths that already belong to mesosctl, and a free port cannot
+Most claims need no check. The host keeps a record of the paths that already belong to mesosctl, and a free port cannot
 conflict. The remaining claims are inspected on the host, by the shell functions in `facts/claim_conflicts.sh`.
 
 This module only adds the occupants to the host's `Facts`. A later safety check refuses to change a host that has
@@ -99,9 +98,8 @@ def _list_inspection_calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, 
             paths += list_unit_paths(service)
     yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
 
-    # `directory.entries` are patterns for the names that the service creates in the directory. The last argument lets
-    # the shell function search configuration files for the path. A directory that is found in those files is not
-    # reported.
+    # The last argument lets the shell function search configuration files for the path. A directory that is found in
+    # those files is not reported.
     for directory in claims.directories:
         if directory.path not in recorded:
             yield (

@@ -5,8 +5,7 @@ scripts. `deep_facts.sh` resolves the names of other hosts, and tries to connect
 connection attempt is called a "knock". `prerequisites.sh` tests the host's size, and the folders in which services
 will keep data. `render_script` returns the text of a script, preceded by assignments of shell variables.
 
-The code is appended to the shell program that gathers the ordinary facts. The code reports each result with the shell
-function `tell KEY VALUE`.
+The code is appended to the shell program that gathers the ordinary facts.
 """
 
 from __future__ import annotations

@@ -80,7 +80,6 @@ class HostProgram:
         """
         reader = self.reader
         execute(self._program, reader.read_line)
-        # `reader.locked` is an error message. It is set if the program could not take the host's lock.
         if reader.locked:
             raise make_lock_error(self._host, reader.locked, reader.cause, reader.holder)
         if reader.failed:

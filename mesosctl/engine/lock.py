@@ -142,7 +142,6 @@ class ClusterLock:
         self.certainly_locked.discard(host.name)
 
         try:
-            # `held` tells the program that our lock should already be there. A missing lock then counts as lost.
             yield replace(self.host_lock, held=was_held)
         except TransportError as error:
             if error.cause == LOCK_LOST:

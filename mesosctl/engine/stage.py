@@ -97,7 +97,6 @@ class StageRun:
         """Apply the stage to a canary and then to batches of hosts, until a restart fails."""
         states = self._fetch_service_states(hosts)
 
-        # `obstacle` says why a restart would do harm at the moment. Such a host fails without being changed.
         for host in self.run.alive:
             if host.name in states and states[host.name].obstacle:
                 self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(states.pop(host.name).obstacle))
