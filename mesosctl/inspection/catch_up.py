@@ -4,8 +4,6 @@ Each machine that runs mesosctl caches the cluster's secrets and the cluster rec
 
 Many commands refresh the cache as a side effect, when they query the hosts for facts. This module serves the other
 commands, which would otherwise work with a missing or outdated cache.
-
-`resolve_cluster` completes a `DeclaredCluster` with the cache, and with facts if any are given.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Finds out how an app can be reached: its URLs, DNS names and virtual IPs (VIPs), with the warnings about them.
 
-`app show` and the commands that deploy an app print this information. URLs are served by the ingress, the cluster's
-HAProxy. An app gets URLs in two ways. The app's labels can request host names, and the resulting URLs are marked as
-`required`. In addition, each of the app's service ports gives the app a URL such as `http://INGRESS:10001`.
+`app show` and the commands that deploy an app print this information. An app gets URLs in two ways. The app's labels
+can request host names, and the resulting URLs are marked as `required`. In addition, each of the app's service ports
+gives the app a URL such as `http://INGRESS:10001`.
 
 A current Marathon returns all of this in an app's "overview", including whether the ingress really serves each URL.
 Before mesosctl 0.4, Marathon has no overview, and only reports "routes". A route describes how one port of an app
@@ -113,7 +113,6 @@ def detect_cluster_services(marathon: MarathonClient, cluster: DeclaredCluster |
         has_ingress = bool(cluster.with_role(Role.INGRESS))
         has_names = bool(cluster.with_role(Role.NAMES))
     else:
-        # `attached` means that an ingress, or a DNS server, is reading from this Marathon.
         ingress, names = marathon.routes("/"), marathon.names("/")
         has_ingress, has_names = bool(ingress and ingress.attached), bool(names and names.attached)
     return ClusterServices(

@@ -350,8 +350,6 @@ def sort_rows(rows: Iterable[Row], key: str) -> list[Row]:
 
 
 def _describe_agent_state(agent: Agent) -> str:
-    # `agent.state` is DRAINING, DRAINED or "". For a deactivated or draining agent, the master does not report whether
-    # it is connected.
     if agent.deactivated or agent.state:
         return agent.state.lower() or "deactivated"
     return "ready" if agent.connected else "disconnected"

@@ -2,9 +2,6 @@
 
 `watch_deployments` is the main function, and the `app` commands use it whenever they wait. It yields a `Snapshot` for
 each poll, so that the caller can show the progress. It raises `DeploymentError` if the `WaitGoal` is not reached.
-
-An app is "ready" when all its instances are running and healthy. `app.diagnosis` is Marathon's explanation of the app's
-state. Only mesosctl's own Marathon sends a diagnosis.
 """
 
 from __future__ import annotations

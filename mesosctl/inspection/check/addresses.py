@@ -2,9 +2,6 @@
 
 If an outside address lies within one of a host's Docker networks, the host cannot reach that address. We say that the
 network "hides" the address.
-
-Each function gets a `HostView`, which has the host's settings and its facts. The function returns one result: OK, a
-warning or an error.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Runs the checks of `mesosctl check` on the facts that the hosts have reported, and returns the results.
 
-`run_all_checks` runs every check. `run_fault_checks` runs only the checks that `mesosctl doctor` needs. Each result is
-a `Problem`, even if the check has passed. Its severity is then OK. A check of one host gets a `HostView`, which has
-that host's settings and facts.
+`run_all_checks` runs every check. `run_fault_checks` runs only the checks that `mesosctl doctor` needs.
 
 Most checks are in the other modules of this package. This module also has a few small checks itself.
 """

@@ -73,8 +73,6 @@ def _format_ports(listed: list[ports.Port]) -> str:
 
 
 def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
-    # `open_setting` is the firewall setting that opens the port. `port.span` is the port's number or range, `port.what`
-    # is its purpose, and `port.path` is its key in the inventory.
     port, open_setting = exposure
     return view.warning(
         "firewall",

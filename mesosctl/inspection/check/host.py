@@ -1,11 +1,4 @@
-"""Checks the properties of a single host, for `mesosctl check`: its system, software, memory and disks.
-
-Each check gets a `HostView`, which has the host's settings and its facts. The check returns one result: OK, a warning
-or an error.
-
-A cluster runs one of three distributions of Mesos: Apache Mesos, its fork Clusterd, or the "bundled" distribution. The
-bundled Mesos and Marathon come with mesosctl, and are written in Python.
-"""
+"""Checks the properties of a single host, for `mesosctl check`: its system, software, memory and disks."""
 
 from __future__ import annotations
 

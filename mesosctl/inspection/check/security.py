@@ -6,9 +6,6 @@ fix. There are three checks:
 - Are any keys in the inventory's `hardening` section turned off?
 - Does a host run tasks next to a server, which means ZooKeeper, a master or Marathon?
 - Does an agent's host have credentials that it does not need?
-
-`cluster.can(...)` tells whether the installed distribution of Mesos has a feature. A "group" is a group of Marathon
-apps.
 """
 
 from __future__ import annotations

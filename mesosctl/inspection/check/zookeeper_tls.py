@@ -51,7 +51,6 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
     }
     without_tls: list[str] = []
     for name, server in servers.items():
-        # `ours` means that mesosctl has configured a server on the host, and `serves` that a server is running.
         has_zookeeper = server.ours or server.serves
         # Servers switch to TLS in several phases. They accept plain connections from their peers until the last phase,
         # REQUIRED.

@@ -6,9 +6,6 @@ There are three inputs: the hosts' facts, the problems that `mesosctl check` has
 The output is a list of "causes". A cause is a `Problem`, with evidence and a fix, that is not merely a symptom of
 another problem. For example, if a service fails because its disk is full, only the disk is a cause. To filter out
 symptoms, many functions here get `explained_hosts`, the names of the hosts that already have a cause.
-
-`status.healths` has the overall health of each component. `status.hosts` has an entry for each host. In that entry,
-`host` is the host's name, and `standings` has the state that each of the host's services reports, by role.
 """
 
 from __future__ import annotations

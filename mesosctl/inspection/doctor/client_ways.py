@@ -62,8 +62,6 @@ class ClientProbeResults:
             )
 
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
-            # `probe.client` is the kind of task that the probe has imitated. `command` is a task outside of any
-            # container.
             only_host_lookups_fail = all(
                 (probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed
             )

@@ -46,7 +46,6 @@ def explain_lost_hosts(cluster: Cluster, status: ClusterStatus, causes: Sequence
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
     masters = status.healths.get("masters")
     has_leading_master = isinstance(masters, MastersHealth) and bool(masters.leaders)
-    # `disasters` means that ZooKeeper has lost its data or its quorum.
     if not agents or status.disasters or not has_leading_master:
         return list(causes)
 

@@ -155,7 +155,7 @@ def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> 
         task.skipped = "it is drained"
     elif not agent or not agent.connected:
         task.skipped = "it is not registered"
-    # `NEEDS` has the resources that the task requests. The 1e-6 allows for rounding errors.
+    # The 1e-6 allows for rounding errors.
     elif any(agent.free[name] < need - 1e-6 for name, need in NEEDS.items()):
         task.skipped = "it is full"
     elif "mesos" not in agent_flags(cluster, host).get("containerizers", "mesos"):

@@ -2,7 +2,7 @@
 
 The *names* probe resolves a DNS name and connects to a virtual IP (VIP). It imitates two kinds of clients: a task that
 runs directly on the host (`command`), and a task in a container (`container`). The *URL* probe runs on a host of the
-ingress, which is the cluster's HTTP load balancer, and requests each app's URL.
+ingress, and requests each app's URL.
 
 For each probe, a `build_` function returns a shell program for a host, and a `parse_` function parses that program's
 output.

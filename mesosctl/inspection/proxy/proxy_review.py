@@ -3,8 +3,6 @@
 `proxy show` fills in a `SettingsReview`, and `proxy test` fills in a `RoutesReview`. The `gather` method of each class
 queries the hosts, over the SSH connections in `run`. It stores each field as soon as that field is known, so that an
 interrupted command still has something to show.
-
-An *override* is a setting on a host that takes precedence over mesosctl's proxy settings, and differs from them.
 """
 
 from __future__ import annotations

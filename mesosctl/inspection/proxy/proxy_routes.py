@@ -4,11 +4,7 @@ A *probe* is the shell code that tests one program, such as curl or apt. The pro
 The program fails, and its error message shows which server it tried to reach. Any server other than the URL's own host
 must be a proxy. The code calls the tested URL an *address*.
 
-Each result is a `Route`. A route has two values of the enum `Way` (direct or through the proxy). `way` is what the
-program did, and `declared` is what the inventory requires.
-
-The probes are defined by the objects in `TOOLS`. Each of these `ProxyTool` objects stands for one key in the
-inventory's `proxy.tools`, and can have probes for several programs.
+The probes are defined by the objects in `TOOLS`.
 """
 
 from __future__ import annotations

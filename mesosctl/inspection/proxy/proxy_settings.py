@@ -1,8 +1,7 @@
 """Reads the proxy settings that are in force on the hosts, and compares them with the inventory, for `proxy show`.
 
 Each program, such as apt or git, has a `SettingsReader`. The reader supplies the shell code that prints the program's
-settings. The reader also computes the *declared* values, which are the values that the inventory requires. A
-`ProxyTool` stands for one key in the inventory's `proxy.tools`, and can have several readers.
+settings. The reader also computes the *declared* values, which are the values that the inventory requires.
 
 Credentials never appear in the results. In a proxy's address, they are replaced by `***`.
 """
