@@ -1,9 +1,8 @@
 """Defines the editions of the defaults, and applies them to a cluster.
 
-An edition is a numbered set of default settings, which an inventory selects with a line such as `defaults: 2`. A
-released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into the
-next edition. A key that the inventory sets always wins. A default that the cluster cannot support is "left out": it is
-not applied, and the operator gets a note with the reason.
+A released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into
+the next edition. A key that the inventory sets always wins. A default that the cluster cannot support is "left out": it
+is not applied, and the operator gets a note with the reason.
 
 An inventory with lists such as `masters` and `agents` need not name an edition. The cluster's edition is then stored on
 its hosts, and is not known yet while the file is read. So the defaults are applied in two steps. `with_first_edition`
@@ -11,12 +10,6 @@ runs while the file is read. `apply_edition` runs when the edition is known, and
 
 This limits what later editions may contain. Reading the file derives further settings from some keys, such as the
 certificates from `secure`. The second step would come too late for such a key, so only the first edition may set it.
-
-`cluster.origins` records what became of the keys that have a default:
-
-    origins.overridden   the keys that the inventory sets itself
-    origins.edition      the keys that got the edition's value
-    origins.left_out     the keys whose default the cluster cannot support, with the reasons
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where PORT is the SSH port. In the list `zookeepers`, an entry may
 also be copied from a zk:// address or from zoo.cfg. The same host may be mentioned in several lists, and the host's
-entries are then merged. `LISTS` maps each role to the key of its list.
+entries are then merged.
 
 The order within the lists has no meaning. This module sorts the hosts, so that reordering a list changes no file on any
 host.

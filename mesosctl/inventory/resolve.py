@@ -1,10 +1,7 @@
 """Turns the cluster that an inventory declares into the cluster that mesosctl sets up.
 
 An inventory may be as short as `masters: [db1]`. It does not say at which address the other hosts reach `db1`, or which
-ZooKeeper id and certificate that host already has. Those answers come from two sources:
-
-    facts           what each host reports about itself, gathered over SSH before anything is planned
-    cluster record  what the hosts of ZooKeeper and the masters remember about the cluster; part of their facts
+ZooKeeper id and certificate that host already has.
 
 Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` combines that object with the facts and the record,
 and returns a `Cluster`. The code that computes a host's files and services accepts only a `Cluster`. So every command
