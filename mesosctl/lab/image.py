@@ -6,8 +6,7 @@ There are two host images for each Debian release, and one image for apps:
 - `baked` is `plain` plus the packages that `mesosctl bootstrap` would install. Bootstrap then takes only seconds.
 - The nginx image has Debian's nginx and little else. It lets a lab run an example app without access to a registry.
 
-Each tag contains the hash of all inputs (the "recipe"), so an image is rebuilt only when its recipe changes. A
-`PackageSource` is a Debian release, together with the apt sources and settings for downloading its packages.
+Each tag contains the hash of all inputs (the "recipe"), so an image is rebuilt only when its recipe changes.
 """
 
 from __future__ import annotations
