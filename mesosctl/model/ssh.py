@@ -94,7 +94,11 @@ SSH = Section(Ssh)
 
 @frozen(kw_only=True)
 class Keys:
-    """The cluster's own SSH keys. The fields are empty until `mesosctl keys push` has created the keys."""
+    """The cluster's own SSH keys. The fields are empty until `mesosctl keys push` has created the keys.
+
+    mesosctl logs in to the hosts with an *operator key*, and each control machine has its own. The masters log in to
+    the other hosts with the *node key* (or nodes' key), which is the same for all operators.
+    """
 
     operator_public: str = ""
     """The public half of the operator key."""

@@ -6,8 +6,7 @@ about it. Every machine on which an operator runs mesosctl has its own copy of t
 A *rotation* replaces the vault's `Generation`. While a rotation is in progress, the vault holds both the old and the
 new generation.
 
-A *server* is a host that runs ZooKeeper, a master or Marathon. Servers get secrets that are valid in the whole cluster.
-A host with only an agent gets only secrets of its own.
+Servers get secrets that are valid in the whole cluster. A host with only an agent gets only secrets of its own.
 """
 
 from __future__ import annotations
@@ -117,7 +116,10 @@ class HostCertificate:
 
 @frozen()
 class Generation:
-    """A CA and a set of passwords, which a rotation replaces together."""
+    """A CA and a set of passwords, which a rotation replaces together.
+
+    A *rotation* has three steps: the hosts first trust the new generation too, then use it, and finally drop the old.
+    """
 
     made: float
     """When the generation was created, in seconds since the epoch."""
