@@ -5,8 +5,7 @@ data. `apply` carries out that plan through a `ClusterWriter`. A command in `cli
 options, passes it to `Session.perform`, and prints the plan and the outcome. `setup/bootstrap.py` is the example to
 read first.
 
-A "step" is one stage of the work on all hosts, such as installing the packages. `base.StepsOperation` is enough for an
-operation that only applies steps.
+`base.StepsOperation` is enough for an operation that only applies steps.
 
     runner.py         takes every operation through the same phases, from locking the hosts to confirming the result
     context.py        `ClusterReader` and `ClusterWriter`

@@ -5,8 +5,6 @@ they need several restarts in a particular order. A hook makes such a change, an
 
 There are three hooks. The first changes the members of the ZooKeeper ensemble, and the second turns ZooKeeper's TLS on
 or off. The third changes Marathon's principal, which is the name under which Marathon logs in to Mesos.
-
-In a dry run, `mode.write` is false, and the hooks only announce what they would do.
 """
 
 from __future__ import annotations

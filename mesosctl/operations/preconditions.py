@@ -61,8 +61,6 @@ def require_spare_voter(context: ClusterReader) -> None:
     The hosts of such a service are called "voters". If some voters are already unreachable, the others may be only a
     bare majority, so that no voter can be spared for a restart.
     """
-    # `STAGES` are the stages of an installation. A stage that restarts a service with a quorum names that service's
-    # role. `COMPONENTS` has a description of each service.
     quorum_roles = {stage.quorum_role for stage in STAGES}
     refusals = []
     for component in (candidate for candidate in COMPONENTS if candidate.role in quorum_roles):

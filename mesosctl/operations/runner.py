@@ -3,13 +3,6 @@
 The command reads the inventory, and passes an `Operation` (`base.py`), such as `Bootstrap`. The operation decides
 what to do. This module adds what no operation may leave out: locks, safety checks, a confirmation and the audit log.
 
-    survey      the first contact with the hosts, which gathers their *facts*: packages, services, addresses and so on
-    program     a sh script that is generated for one host, and run there as root over SSH
-    step        one stage of the work on the hosts, such as installing the packages
-    run         takes some hosts through some steps; `Plan.changes` lists the runs that an operation has planned
-    refusal     a problem that stops the operation; the operator can override some refusals with `--accept ID`
-    server      a host with ZooKeeper, a master or Marathon
-
 The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, the context is a
 `ClusterReader`, which can gather facts and make dry runs. Only `Operation.apply` gets a `ClusterWriter`, which can also
 apply steps (`workflow.py`). So an operation that is refused or declined has changed nothing.

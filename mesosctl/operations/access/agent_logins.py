@@ -100,8 +100,6 @@ def find_revoked_secrets(cluster: Cluster, host: Host) -> RevokedSecrets | None:
 
     Returns None if the cluster is not secured, or if the host has no certificate.
     """
-    # `vault.was_never_server` is true for a host that has only ever been an agent. Such a host was given no secrets
-    # except its own.
     vault = cluster.vault
     if not (vault and vault.find_certificate(host.name)):
         return None

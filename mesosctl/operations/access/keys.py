@@ -1,13 +1,9 @@
 """The operations behind `mesosctl keys push`, `rotate` and `revoke`, which manage a cluster's SSH keys.
 
-A cluster has two kinds of keys. mesosctl logs in to the hosts with an "operator key", and each machine that runs
-mesosctl has its own operator key. The "node key" is installed on the masters, and is the same for all operators.
-
 To avoid locking anybody out, a new key is first "staged": it is installed next to the old key and tested by logging in.
 Only then is the new key "adopted" for normal use, and the old key removed.
 
-Each operation has a `plan` method, which changes nothing, and an `apply` method. `plan` must not even create key files
-on this machine, so a plan shows `key_files.PLACEHOLDER_KEYS` in place of the new keys.
+`plan` must not create key files on this machine, so a plan shows `key_files.PLACEHOLDER_KEYS` in place of the new keys.
 """
 
 from __future__ import annotations
@@ -161,7 +157,6 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
                 "warning: the operator's key came with an import, so the machine that exported it will lose it too"
             )
         old = context.cluster.keys
-        # `replaced` lists the keys to remove from the hosts, one on each line.
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
         return _plan_key_change(context, replace(key_files.PLACEHOLDER_KEYS, replaced=replaced), REPLACEMENT_STEPS)
 

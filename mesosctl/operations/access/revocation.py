@@ -3,8 +3,6 @@
 `keys.py` calls this module after `mesosctl keys revoke` and `keys rotate`. mesosctl deletes keys only from its own
 marked blocks in authorized_keys files. A host may therefore still accept a key that somebody has copied elsewhere, and
 such a host is reported as failed.
-
-Throughout, `new_keys` describes the cluster's SSH keys after the revocation, including the list of revoked keys.
 """
 
 from __future__ import annotations

@@ -1,14 +1,12 @@
 """The operation behind `mesosctl secure`, which turns on passwords and TLS. `--rotate` replaces the secrets.
 
-To "bootstrap" is to apply the inventory to all hosts. Securing a running cluster takes two bootstraps. For the first
-bootstrap, the command writes `secure: moving` into the inventory. The servers then accept both secure and plain
-connections, and all clients switch to TLS and passwords. For the second bootstrap, the command writes `secure: true`,
-and the servers refuse plain connections. Because the inventory shows the progress, an interrupted command can be run
-again.
+Securing a running cluster takes two bootstraps. For the first bootstrap, the command writes `secure: moving` into the
+inventory. The servers then accept both secure and plain connections, and all clients switch to TLS and passwords. For
+the second bootstrap, the command writes `secure: true`, and the servers refuse plain connections. Because the inventory
+shows the progress, an interrupted command can be run again.
 
 A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each step.
-The progress is stored in the vault (see `security/vault.py`). A CA with its passwords is a "generation". During a
-rotation, `Vault.generations` lists the old and the new generation, and the generation in use comes first.
+The progress is stored in the vault (see `security/vault.py`).
 """
 
 from __future__ import annotations

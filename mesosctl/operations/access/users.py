@@ -1,8 +1,7 @@
 """The operations behind `mesosctl user add` and `mesosctl user remove`, for the users of a secured cluster.
 
 Each operation changes the list of users, and writes the list to the "logins" files that masters, agents and Marathon
-read. No service is restarted. A user's "level" says what the user may do. For example, a user with the level `deploy`
-may change only the apps in certain Marathon groups, such as `/shop`.
+read. No service is restarted.
 
 Each operator's machine keeps a copy of the list. Every change increments the `revision` of the user's record, so that
 the newest record wins when copies are merged.

@@ -6,8 +6,6 @@ refusal.
 
 If no master answers, nothing is refused, because the command may be about to repair the masters. That is safe, because
 other checks need no master, and have already refused changes that would lose tasks or volumes.
-
-The inventory determines the agent's new flags.
 """
 
 from __future__ import annotations

@@ -3,9 +3,6 @@
 Draining deactivates a Mesos agent, so that it gets no new tasks, and moves its tasks to other agents. The class `Drain`
 in `mesosctl.operations.apps.drain` does that work. This module wraps the class in operations, and has helpers for other
 operations that need to drain a host.
-
-An operation's `plan` method changes nothing. Its `apply` method is called afterwards, if the plan is `pending`, which
-means that there is work to do.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Asks Marathon for a dry run of a change to apps or jobs, and turns the result into the error that stops a command.
 
-The result of the dry run is a `Verdict`, which has three lists of `Finding`. Its `refusals` always stop the command.
-Its `mistakes` are things that the user probably did not intend, and stop the command unless the user passes `--accept
-CODE`. Its `warnings` are only printed. The rules are in Marathon and in `shared.marathon_model`, not here.
+The rules that a change must pass are in Marathon and in `shared.marathon_model`, not here.
 
 mesosctl ships its own implementation of Marathon, which has had a dry run since mesosctl 0.4. The original Marathon has
 no dry run. For a Marathon without a dry run, this module makes the same checks locally as far as possible.
@@ -203,7 +201,6 @@ def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> V
     changed = {effect.id for effect in verdict.consequences if effect.action != "none"}
 
     refusals = list(verdict.refusals)
-    # `setup` is None unless this is mesosctl's own Marathon. The features of other implementations are unknown.
     if setup:
         for definition in (*change.apps, *change.pods):
             if definition["id"] in changed:

@@ -3,8 +3,6 @@
 The command deploys the changed apps and pods together as one "release", and rolls the release back if it fails. Then
 the command stores the jobs. With `--prune`, it finally destroys the apps and pods that the files no longer define, but
 only within the given groups. With `--with-jobs`, it destroys such jobs too.
-
-A `Definition` describes one app, pod, group or job. Its `body` is the JSON object, which has the type `Spec`.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ number of instances that it has on this agent. Once the new instances are ready,
 app is scaled back. Whatever cannot move is killed at the end, by the master's own drain call.
 
 The original instance counts are saved in a file on the machine that runs mesosctl, so that an interrupted drain can be
-resumed or undone. The `Moves` of a drain are its plan, with one `Move` for each app or pod on the agent.
+resumed or undone.
 """
 
 from __future__ import annotations
@@ -184,8 +184,6 @@ class Drain:
 
         def list_deploying(current: Workloads) -> list[str]:
             scaled_up = self._read_original_counts(current)
-            # `app.actions` is empty unless the app is being deployed. `app.on(agent)` returns its instances on the
-            # agent.
             return [id for id, app in current.items() if app.actions and app.on(agent) and id not in scaled_up]
 
         if ids := list_deploying(self._fetch_workloads()):
@@ -198,7 +196,6 @@ class Drain:
         self, marathon: MarathonClient, plan: Moves, current: Workloads, on_progress: Callable[[str], None]
     ) -> None:
         """Scale the apps up, kill their old tasks once the replacements are ready, and scale the apps back."""
-        # `move.replaced` lists the old tasks that get a replacement, and `move.instances` is the app's original count.
         moving = [move for move in plan.moves if move.replaced]
         original_counts = self._read_original_counts(current) | {move.app: move.instances for move in moving}
         scaled_up_counts = {move.app: move.instances + len(move.replaced) for move in moving}

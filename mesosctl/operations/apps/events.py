@@ -147,8 +147,6 @@ class AppReport:
     @property
     def works(self) -> bool:
         """Whether the app is known to run, and to be served at every URL that its definition asks for."""
-        # `access.unconfirmed` has the URLs that could not be confirmed to work, and `access.unserved` those that are
-        # known not to be served.
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
         lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
         is_unchecked = any(warning.code == WarningCode.PORT_UNANSWERED for warning in self.access.warnings)

@@ -151,7 +151,6 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
         if stopped.status == RunState.SUCCESS:
             return stopped
         emit(RunStopped(stopped))
-        # `run.message` says why the run was still waiting.
         what = f"run {run.id} of {id} has not finished within {self.timeout:g} s"
         what += ", and was stopped" if stopped.completed_at else ", and is still being stopped"
         raise MesosctlError(

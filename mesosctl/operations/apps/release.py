@@ -3,9 +3,6 @@
 `app apply`, `run` and `update` use this module. The changes in a `ReleasePlan` are sent in batches, called "waves", so
 that an app starts only after its dependencies are ready. `ReleaseRequests` makes the requests to Marathon, and
 `DeploymentTracker` follows the deployments and decides whether they have failed.
-
-The tracker raises DeploymentError for any failure, including a timeout. It raises the subclass ReleaseFailed if one
-particular app is to blame, and the subclass DeploymentReplaced if someone else's deployment has taken over.
 """
 
 from __future__ import annotations
@@ -80,10 +77,9 @@ class AppsRelease:
         self._requests = ReleaseRequests(
             connection.marathon, plan, force=force, creates_only=creates_only, check=options.startup_check
         )
-        # `plan.verdict` is the result of Marathon's dry run. The final report repeats two kinds of its warnings: fields
-        # in the user's files that Marathon ignores ("lost fields"), and risks to data. The verdict also shows which
-        # apps ask for a URL that the cluster cannot serve. The user has accepted that, so such a URL does not fail the
-        # release.
+        # The final report repeats two kinds of the verdict's warnings: fields in the user's files that Marathon ignores
+        # ("lost fields"), and risks to data. The verdict also shows which apps ask for a URL that the cluster cannot
+        # serve. The user has accepted that, so such a URL does not fail the release.
         self._lost_fields = list_lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
             connection,

@@ -1,9 +1,8 @@
 """Sends the requests to Marathon that carry out a release, and the requests that roll it back.
 
-A release is the set of changes to apps, pods and groups that `app apply` or `app run` has planned. All apps go into one
-deployment. Marathon accepts or refuses that deployment as a whole, and starts its apps in the order of their
-dependencies. Each pod needs its own deployment. So if a dependency involves a pod, `release.py` sends the release in
-several "waves", one after the other.
+All apps go into one deployment. Marathon accepts or refuses that deployment as a whole, and starts its apps in the
+order of their dependencies. Each pod needs its own deployment. So if a dependency involves a pod, `release.py` sends
+the release in several "waves", one after the other.
 
 The best way to roll back is to cancel the deployment, because that keeps the old instances that still run. But
 cancelling also destroys whatever the deployment created, including persistent volumes. A new app or pod with volumes is

@@ -1,7 +1,6 @@
 """Waits for the Marathon deployments that an `app` command has started, and reports the state of the apps.
 
-Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders. A `Snapshot` is the state of
-the apps at one poll, and a `WaitGoal` is the state to wait for.
+Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders.
 
 A "release" is a deployment that starts new code or configuration. During a release, a `FailureDetector` examines each
 snapshot. The detector recognizes a failure, such as a crash loop, long before the timeout.

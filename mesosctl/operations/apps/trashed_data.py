@@ -180,8 +180,6 @@ def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Seq
     The agents move the waiting data into the new volumes. Agents that already have an instance are skipped, and no more
     instances are added than the app needs. Raises MesosctlError.
     """
-    # `Residents` is the client for Marathon's instances with persistent volumes. An instance's `site` says where its
-    # volumes are, and is None until the volumes exist.
     residents = Residents(marathon, RESERVE_SECONDS)
 
     # End any holds that an interrupted command has left behind.

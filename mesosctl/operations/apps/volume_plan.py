@@ -5,9 +5,7 @@ A `VolumeLoss` gives the volumes up. A loss is planned only if the operator asks
 move. A `Hindrance` is a temporary obstacle, such as a destination that is down, drained or full. The host cannot leave
 until the obstacle is removed. `operations/storage/volume_moves.py` carries out the plan.
 
-A `VolumeSite` is a set of volumes on one agent. `Resident.site` is the set that the instance uses. During a move,
-`Resident.spare` is a second, unused set on another agent. The parameter `hostnames` identifies the leaving agent, which
-may be known under several names.
+The parameter `hostnames` identifies the leaving agent, which may be known under several names.
 """
 
 from __future__ import annotations

@@ -9,8 +9,7 @@ until the restore releases the hold. The hold's `reason` is a text that identifi
 can recognize its holds later.
 
 In this module, `backup` is the state from the backup file, and `present` is the cluster's current state. `on_agents`
-lists the volumes and tasks that the agents report. `trees.can_stay` returns whether an instance can stay where its
-record places it, because its agent, task or volumes may still exist.
+lists the volumes and tasks that the agents report.
 """
 
 from __future__ import annotations

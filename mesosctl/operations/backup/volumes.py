@@ -1,10 +1,8 @@
 """Saves the data of persistent volumes into a backup file, and copies the data into new volumes during a restore.
 
-`BackUpWithVolumes` is the operation that saves the volumes. To get consistent data, it has Marathon "hold" each app
-instance, that is, keep the instance stopped, while its volumes are read. If some instances cannot be saved, the backup
-is "partial". During a restore, Marathon holds the instances again, while `SavedData` "fills" their new volumes.
-
-An `OwnedVolume` is a volume as Marathon's state lists it, and a `StoredVolume` is a volume as its agent reports it.
+`BackUpWithVolumes` is the operation that saves the volumes. To get consistent data, it has Marathon hold each app
+instance while its volumes are read. If some instances cannot be saved, the backup is "partial". During a restore,
+Marathon holds the instances again, while `SavedData` "fills" their new volumes.
 """
 
 from __future__ import annotations

@@ -6,8 +6,6 @@ an architecture.
 `BundleSource` first asks each host which packages and images it needs (the "survey"). The needed members are uploaded,
 and temporarily become the only package source of apt or dnf. The host's own sources are not changed. Afterwards the
 uploaded files are deleted.
-
-The resources `Command` and `Delivery` have two shell scripts. The host runs `apply` if `check` fails.
 """
 
 from __future__ import annotations

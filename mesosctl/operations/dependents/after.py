@@ -2,10 +2,8 @@
 
 `select_working_apps` chooses the apps to check, from a list that Marathon gave before the first change. It chooses only
 apps whose instances were all ready. `await_working` then polls Marathon until these apps have recovered. An app has
-recovered when it has as many ready instances as before, and the ingress (the cluster's load balancer) serves the same
-URLs. If somebody changes or scales an app in the meantime, that app is no longer checked.
-
-`context.accepted` has the refusals that the operator has overridden with `--accept`.
+recovered when it has as many ready instances as before, and the ingress serves the same URLs. If somebody changes or
+scales an app in the meantime, that app is no longer checked.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Finds the apps, pods and jobs that an operation would deprive of something they use.
 
 These functions run before the operation makes its first change. `find_withdrawals` compares what the hosts provide now
-with what they will provide afterwards: secrets, DNS names, agents, and the ingress (the load balancer). Each thing that
-is taken away is a `Withdrawal`. `find_losses` then pairs each withdrawal with its "dependents": the apps, pods and jobs
-that use the thing.
+with what they will provide afterwards: secrets, DNS names, agents, and the ingress. Each thing that is taken away is a
+`Withdrawal`. `find_losses` then pairs each withdrawal with its "dependents": the apps, pods and jobs that use the
+thing.
 
 The present state comes from the hosts' facts. The future state comes from an `Impact`, in which the operation describes
-its own effects. If the operation reconfigures hosts, `impact.desired_cluster` is the new configuration of the cluster.
+its own effects.
 
 Running tasks and persistent volumes are not covered here. An operation that destroys them lists the affected apps
 itself, in `Impact.interrupted`.

@@ -4,8 +4,7 @@ mesosctl logs in to a Marathon host over SSH, and makes the HTTP requests from t
 that host. This works even while passwords and CAs are being replaced, or if the operator's machine has lost its copy of
 the credentials.
 
-An operation begins by connecting to the hosts, and by gathering their facts. A `Run` reuses those SSH connections, so
-fetching the list takes only one round trip.
+A `Run` reuses the operation's SSH connections, so fetching the list takes only one round trip.
 """
 
 from __future__ import annotations

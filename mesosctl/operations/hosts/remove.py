@@ -9,9 +9,6 @@ unfinished, an empty file on the operator's machine remembers the host's name. T
 
 With `--force` the host counts as lost: it is never contacted, and its tasks and volumes are given up. `mesosctl
 replace` uses the functions of this module too.
-
-A `context` gives access to the cluster. `context.on(host)` is a copy that acts on only one host, and
-`context.with_inventory(text)` is a copy for the cluster that an edited inventory declares.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Creates, rotates and deletes the files of a cluster's SSH keys on the control machine, where mesosctl runs.
 
-A cluster has two key pairs. The control machine logs in to the hosts with the *operator's key*. The masters log in to
-the other hosts with the *nodes' key*. This module handles only the local files, in the cluster's state folder. Its
-functions return a `Keys` object, which the caller then installs on the hosts (see `mesosctl.tasks.ssh.keys`). Every
-function that uses the state folder may raise MesosctlError.
+This module handles only the local files, in the cluster's state folder. Its functions return a `Keys` object, which the
+caller then installs on the hosts (see `mesosctl.tasks.ssh.keys`). Every function that uses the state folder may raise
+MesosctlError.
 
 `mesosctl keys push` calls `ensure_keys`, and installs the result. To do so, it logs in with whatever works without the
 new key, such as a password.

@@ -4,9 +4,6 @@ The principal is the name under which a framework authenticates to the masters. 
 subscribes again with another principal. The leading master learns the old principal from Marathon itself or, after a
 restart, from the agents that run Marathon's tasks. So the Marathons and the agents are stopped, and the leading master
 is restarted. Marathon then registers before the agents do, and the agents take over its new principal.
-
-Work on a host is described by resources, such as a `Command`. A command's `apply` script runs if its `check` script
-fails.
 """
 
 from __future__ import annotations

@@ -5,8 +5,7 @@ and releases every volume that this state does not know. ZooKeeper cannot list t
 ZooKeeper's own data is lost or outdated. So this module asks the agents, and reads the files of agents that are
 stopped.
 
-An agent may keep the data of a released volume for a while, in its "trash". A "former Marathon" is an earlier
-registration of Marathon with the masters, under another framework id.
+A "former Marathon" is an earlier registration of Marathon with the masters, under another framework id.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Adapts a backup so that `restore` can move a cluster from the bundled runtime to Apache Mesos or Clusterd.
 
-The bundled runtime is mesosctl's own implementation of Mesos, and Clusterd is a fork of Apache Mesos. The manual calls
-this move "outgrowing" the bundled runtime.
+The manual calls this move "outgrowing" the bundled runtime.
 
 Both clusters run the same Marathon, so Marathon's state is restored as usual, with two changes. First, job schedules
 are disabled, and active job runs and event subscribers are dropped. The old cluster may still be running, and jobs and

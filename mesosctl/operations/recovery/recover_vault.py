@@ -1,8 +1,5 @@
 """`mesosctl recover secrets`: makes a secured cluster manageable again after the control machine's state was lost.
 
-A "generation" is one certificate authority (CA) with one set of passwords. A "rotation" replaces one generation by the
-next, without an outage.
-
 The hosts have all passwords and their own certificates, but not the CA's private key. So the old vault cannot be fully
 rebuilt, and a new CA is needed. This module reads the old generation from the hosts and adds a new generation, as if a
 rotation had just begun. `secure.rotate_secrets` then finishes that rotation.

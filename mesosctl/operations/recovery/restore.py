@@ -1,9 +1,8 @@
 """The operation behind `mesosctl restore`, which puts the apps, settings and volumes of a backup into a cluster.
 
 The operation stops the services that use ZooKeeper, writes the masters' and Marathon's state to ZooKeeper, and starts
-the services again. It then "fills" persistent volumes, which means that it copies the backup's data into them. Until
-its volumes are filled, an instance is "held": Marathon creates the volumes, but starts no task. Running the command
-again resumes an interrupted restore.
+the services again. It then fills persistent volumes with the backup's data. Until its volumes are filled, an instance
+is "held": Marathon creates the volumes, but starts no task. Running the command again resumes an interrupted restore.
 
 Whatever the cluster has and the backup lacks is lost. Each kind of loss causes a refusal, which stops the restore
 unless the operator overrides it with `--accept ID`.

@@ -5,11 +5,6 @@ The command (`cli/setup/bootstrap.py`) reads the inventory, has the operator con
 `check` and `preview`, asks the operator "Make these changes?", and calls `apply`. `mesosctl plan` is the same operation
 as a dry run: it ends after the preview.
 
-The work is divided into stages, such as `packages` and `configure`. The option `--limit` selects hosts or stages.
-
-Each method gets a *context*, which holds the cluster, the hosts' facts and the command's options. `refuse` raises
-RefusedError for the problems that the operator has not overridden with `--accept`, and returns if there are none.
-
 Read on in `operations/runner.py`, `inventory/resolve.py`, `operations/workflow.py` and `engine/run.py`.
 """
 

@@ -13,8 +13,6 @@ passwords, and the key that encrypts the apps' secrets. The cluster can then be 
 
 The ordinary steps undo only what the inventory declares now. `_list_leftovers` adds what remains from a host's former
 roles and settings.
-
-`limit` is the selection of hosts and stages that `--limit` has made. `limit.stages` is None if all stages are selected.
 """
 
 from __future__ import annotations

@@ -1,6 +1,5 @@
 """Predicts what the agents will delete from their trash to make room when volumes are filled with new data.
 
-An agent keeps deleted and overwritten volumes for a while in its *trash*. Each volume in the trash is an *entry*.
 `mesosctl restore` and `mesosctl volume import` show this prediction in their plans.
 
 New data is written next to the old data, so both take space. The agent tries to keep a part of each disk free. If the
@@ -121,9 +120,8 @@ def _predict_deletions(entries: Sequence[StoredVolume], incoming_bytes: int) -> 
 
     freed = 0
     for entry in sorted(entries, key=lambda entry: (bool(entry.claim), entry.since or 0.0)):
-        # `room` is how many more bytes fit on the disk before the agent may delete this entry. If the disk is already
-        # over its limit, the agent reports 0 and not a negative number. The excess is then unknown, so the entry counts
-        # as deleted however much was freed before it.
+        # If the disk is already over its limit, the agent reports 0 and not a negative number. The excess is then
+        # unknown, so the entry counts as deleted however much was freed before it.
         room = entry.room_until_deletion
         if not room or incoming_bytes >= room + freed:
             yield entry

@@ -1,8 +1,8 @@
 """Reads and replaces the contents of persistent volumes, as tar streams over SSH, with the host's GNU tar.
 
-To *fill* a volume is to replace its contents. The new data is unpacked next to the volume, in a directory called the
-*inbox*, and swapped in only once it is complete. The agent of mesosctl's own Mesos does the swap itself, and keeps the
-old data for a while in its *trash*. With Apache Mesos, the scripts of `volume_swap.py` do the swap.
+The new data is unpacked next to the volume, in a directory called the *inbox*, and swapped in only once it is complete.
+The agent of mesosctl's own Mesos does the swap itself, and keeps the old data for a while in its *trash*. With Apache
+Mesos, the scripts of `volume_swap.py` do the swap.
 
 Both directions are a security risk. When reading, root opens files that a task controls. When filling, root unpacks an
 archive that anybody may have made. GNU tar guards against both risks. It opens each name relative to its directory

@@ -1,6 +1,5 @@
 """Takes the persistent volumes off a host that leaves the cluster: moves them to other agents, or gives them up.
 
-Marathon calls an instance with persistent volumes a *resident*. A resident's *site* is its set of volumes on one agent.
 A move has these steps:
 
 1. Marathon reserves a second set of volumes on another agent, the *spare* site.

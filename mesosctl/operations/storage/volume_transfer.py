@@ -1,17 +1,11 @@
 """Implements `mesosctl volume export` and `volume import`, which copy one persistent volume to or from a tar file.
 
-Marathon calls an app instance with persistent volumes a "resident". The instance is kept stopped ("held") while its
-volume is read, or is overwritten with imported data ("filled").
-
 Two kinds of volumes need special treatment:
 
 - Agents keep deleted and overwritten volumes for a while in their "trash". Such a volume is an "entry" of the trash,
   and can still be exported. `StoredVolume.entry` is its id in the trash, and is "" for a volume outside the trash.
 - Marathon is registered with Mesos under a framework id. If that id changes, the volumes that were reserved under the
   former id become "orphans". No instance can use an orphan, even if Marathon still lists it as the instance's volume.
-
-Planning starts from `VolumeUsers`. That is a snapshot of Marathon's residents, and of each agent's volumes and trash
-(the agent's "holdings").
 """
 
 from __future__ import annotations

@@ -1,12 +1,7 @@
 """Finds the app instance that uses a persistent volume, and keeps it stopped while the volume is read or replaced.
 
 Two sources are combined. Each agent reports its tasks and volumes, as `Holdings`. Marathon lists the instances that
-have persistent volumes, and calls each a `Resident`. A resident's `site` has the volumes that it uses.
-
-During a move to another agent, a resident also has a `spare` site with unused volumes. At first the spare site is the
-new copy. Once the instance has switched to the copy, the spare site is the original.
-
-A *hold* tells Marathon to keep an instance stopped, and states a reason.
+have persistent volumes, and calls each a `Resident`.
 """
 
 from __future__ import annotations

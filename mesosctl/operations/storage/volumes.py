@@ -6,9 +6,6 @@ When a persistent volume is destroyed, an agent of mesosctl's own Mesos keeps th
 An entry can also be restored into a volume that does not exist yet. For that, the entry gets a *claim*: the beginning
 of the future volume's persistence id, which is Mesos' id of a volume. The agent compares each new volume on that disk
 with the claim. The first volume that matches starts with the entry's data.
-
-An agent's `Holdings` list its live volumes and its trash entries. Both are `StoredVolume` objects. In a trash entry,
-the field `entry` is the id in the trash, and the field `id` is the persistence id of the destroyed volume.
 """
 
 from __future__ import annotations

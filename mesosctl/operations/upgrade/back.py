@@ -59,7 +59,6 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
         statuses, status_report = canary.gather_statuses(context)
-        # `former.releases` has an entry for each host that was upgraded.
         if not former.releases:
             if status_report.failed:  # a host that did not answer may be the one that was upgraded
                 return RollbackPlan(pending=False, report=status_report, former=former)

@@ -146,7 +146,6 @@ def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
         # On systems without a ZooKeeper package, mesosctl installs exactly this version from a tarball.
         return
 
-    # `wanted` is "" if the package sources do not have the requested version.
     lacking = [name for name, versions in by_host.items() if not any(package.wanted for package in versions)]
     if by_host and not lacking:
         return

@@ -73,7 +73,6 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
 
         hosts_to_upgrade = set() if report.interrupted else upgrade.find_hosts_to_upgrade(report)
         finalizes_earlier = False
-        # `former_version` is set on a host that still keeps the files of an earlier upgrade's previous version.
         if hosts_to_upgrade and any(host.former_version for host in before.values()):
             with context.open_run() as run:
                 former = upgrade.gather_former_version(run)

@@ -3,9 +3,8 @@
 An upgrade runs the steps of `mesosctl bootstrap` for ZooKeeper, Mesos and Marathon. Before those steps, each host keeps
 a copy of the files that will change. A few hosts, the *canaries*, are upgraded first as a test.
 
-A rollback restores the copies, and restarts the services in the same order as the upgrade. *Finalizing* an upgrade
-deletes the copies. In both an upgrade and a rollback, an OS package is changed right before the restart of the service
-that uses the package.
+A rollback restores the copies, and restarts the services in the same order as the upgrade. In both an upgrade and a
+rollback, an OS package is changed right before the restart of the service that uses the package.
 """
 
 from __future__ import annotations

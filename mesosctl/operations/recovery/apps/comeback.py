@@ -169,7 +169,6 @@ def validate_comebacks(
         if name in coming_secrets
     }
 
-    # `plan.verdict` is the result of the dry run. Its `refusals` are errors, and its `mistakes` are warnings.
     refusals = tuple(
         finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in fields_with_coming_secret
     )

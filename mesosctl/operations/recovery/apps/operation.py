@@ -1,12 +1,9 @@
 """The operation behind `mesosctl restore --app`, which brings back single apps and pods from a backup.
 
-A missing app is created again from the backup's definition. The plan for that is called a `Comeback`. An app that
-exists keeps its definition.
+A missing app is created again from the backup's definition. An app that exists keeps its definition.
 
 Copying the backup's data into an app's persistent volumes is called a "refill". Missing apps are always refilled, and
-existing apps only with `--replace-volume`. An agent keeps replaced or destroyed volumes for a while, in its "trash".
-
-If the restore would lose something, a refusal stops it, unless the operator overrides the refusal with `--accept`.
+existing apps only with `--replace-volume`.
 """
 
 from __future__ import annotations
@@ -198,9 +195,6 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             marathon = connection.marathon
             present = {member.id: member.body for member in specs.list_group_members(marathon.group("/"))}
-            # `spec.resident` is true for an app with persistent volumes. `volume_users` is a snapshot of all instances
-            # with volumes. If a selected app has volumes, the snapshot also lists each agent's volumes and trash (the
-            # "holdings").
             has_volumes = any(app.spec.resident for app in selected)
             volume_users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 

@@ -1,15 +1,11 @@
 """Copies a backup's data into the persistent volumes of one app, for `mesosctl restore --app`.
 
-`plan_refill` matches the instances in the backup with the app's present instances. `Refill` then "holds" the present
-instances, which means that Marathon keeps them stopped. `Refill` fills their volumes, and releases the holds.
+`plan_refill` matches the instances in the backup with the app's present instances. `Refill` then holds the present
+instances. `Refill` fills their volumes, and releases the holds.
 
 All instances are stopped together. If one member of a database kept running, it would replicate its damaged data to the
 restored members. The holds never expire: once one volume has been filled, no instance may start before all volumes have
 been filled.
-
-Marathon calls an instance with persistent volumes a `Resident`. A resident's `site` is its agent and its volumes, and
-is None until the volumes have been created. A resident is `suspended` if it was stopped by scaling its app down. A
-suspended resident keeps its volumes.
 """
 
 from __future__ import annotations
