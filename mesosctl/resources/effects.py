@@ -1,10 +1,9 @@
 """Parses the short message in which a host reports a change, such as `start and enable`, into `HostEffect`s.
 
-mesosctl changes a host with a shell program (see `program.py`). The program prints a message for each resource, such as
-a file or a service, that is not as declared. Examples are `create`, `start and enable` and `install curl tar`.
+The program prints a message for each resource, such as a file or a service, that is not as declared. Examples are
+`create`, `start and enable` and `install curl tar`.
 
-A `HostEffect` is a verb and its target, such as "restart zookeeper". Plans and logs are worded from these effects. If
-an effect only adds something to the host, its field `adds` says what kind of thing is added, such as `file`.
+Plans and logs are worded from the effects.
 """
 
 from __future__ import annotations

@@ -13,8 +13,6 @@ A program has two parts:
 The steps are wrapped in `main() { … }; main </dev/null; exit`, so that nothing is executed if the program's transfer is
 cut off. To start few processes, the program checks all files and directories with one `sha256sum` and one `stat`, and
 all packages with one query.
-
-In the code below, `_q` is short for `shlex.quote`.
 """
 
 from __future__ import annotations
