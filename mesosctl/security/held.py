@@ -2,12 +2,6 @@
 
 The vault can be out of date, because another operator may have issued or renewed a host's certificate from another
 machine. So a valid certificate that is found on a host takes precedence over the vault.
-
-`Vault.hosts` stores each `HostCertificate` under a name, which is called its "holder":
-
-- `HOST` for a server, which is a host with ZooKeeper, a master or Marathon;
-- `agent@HOST` (from `agent_principal`) for a host that is only an agent;
-- `ingress@HOST` (from `ingress_principal`) for a host's ingress proxy.
 """
 
 from __future__ import annotations

@@ -5,16 +5,6 @@ The vault is a JSON file on the machine that runs mesosctl. `model/vault.py` def
 The hosts authenticate themselves with the vault's first generation, but accept the secrets of every generation. A
 rotation has three steps: add a new generation, move the new generation to the front, and remove the old generation. The
 hosts are updated after each step, so that any two programs can always authenticate each other.
-
-`Vault.hosts` has the hosts' certificates. A certificate is stored under a name, which is called its "holder":
-
-- `HOST` for a "server", which is a host with ZooKeeper, a master or Marathon. Servers also get secrets that are valid
-  in the whole cluster.
-- `agent@HOST` (from `agent_principal`) for a host that is only an agent.
-- `ingress@HOST` (from `ingress_principal`) for a host's ingress proxy.
-
-`Vault.issued` lists the fingerprint and the holder of each issued certificate, including certificates that other
-operators issued from their machines. That list is enough to revoke a certificate that is missing from `Vault.hosts`.
 """
 
 from __future__ import annotations

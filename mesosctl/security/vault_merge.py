@@ -4,8 +4,7 @@ A rotation replaces one generation by the next in three steps (see `RotationStep
 steps, and each may have certificates or CA keys that the other lacks.
 
 `Vault.trusted` is the PEM text of the generations' CAs, with the CA in use first. Every step of a rotation changes that
-text, so two copies with the same text are at the same step. `Vault.retired` has the fingerprints of the CAs that
-rotations have dropped.
+text, so two copies with the same text are at the same step.
 """
 
 from __future__ import annotations
