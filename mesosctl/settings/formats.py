@@ -1,11 +1,8 @@
 """Parsers for the formats of values in an inventory: names, addresses, paths, URLs, host keys and Mesos resources.
 
-Each `parse_…` function returns the value, normalised if there is more than one way to write it. For invalid text it
-raises `Wrong(message, suggestion, expected)`. All three arguments are optional. After a bare `raise Wrong`, the user is
-simply told what a valid value looks like.
+Each `parse_…` function returns the value, normalised if there is more than one way to write it.
 
-Most classes here are kinds, and so are the constants at the end of the module. The simplest is
-`Text(expected, pattern, parse)`, whose arguments are a description, a regular expression and a `parse_…` function.
+Most classes here are kinds, and so are the constants at the end of the module.
 """
 
 from __future__ import annotations
