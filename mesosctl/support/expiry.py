@@ -1,8 +1,5 @@
 """Decides which of a cluster's certificates expire soon, and builds the warning about them.
 
-There are three kinds of certificate. `HOST` is a host's own certificate, and `AUTHORITY` is the certificate of the
-cluster's CA. `INGRESS` is a certificate that the cluster's load balancer (the ingress) presents to the clients of apps.
-
 This module is deliberately not in the package `mesosctl.model`. Every HTTP client imports this module, and importing
 that large package would slow down commands that do not need it.
 """
