@@ -3,9 +3,6 @@
 The operator lists some hosts, and mesosctl makes a "survey" of each: it reads the host's running services and
 configuration files. From the surveys, `draft_inventory` derives each host's name and roles, and the cluster's settings.
 It also adds any other hosts that the configuration mentions.
-
-The result is a `Draft`. `Draft.hosts` has the inventory's keys for each host, and `Draft.values` has all other keys.
-Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Formats a `Draft` as the YAML of an inventory, for `mesosctl init --from`.
 
 The draft was derived from the hosts of a cluster that was set up by hand. Each top-level key gets its description as a
-comment. The draft's remarks are listed at the end. They describe configuration on the hosts that the inventory cannot
-express.
+comment. The draft's remarks are listed at the end.
 
 An "unsurveyed" host was not contacted, and is known only from the configuration of other hosts.
 """

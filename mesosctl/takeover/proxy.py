@@ -3,12 +3,10 @@
 This is part of `mesosctl init --from`.
 
 `TOOLS` lists the programs that can use a proxy, such as git or wget. A tool's `Takeover` knows the tool's configuration
-files, and finds the proxy settings in them. The inventory's section `proxy.tools` has a boolean key for each tool,
-which tells mesosctl whether to configure that tool. `tool.switch` is the name of this key, and also serves here as the
-tool's name.
+files, and finds the proxy settings in them.
 
 The inventory has one proxy for all tools and hosts, so the most common proxy is chosen. Any other proxy becomes a
-"remark", which is a note for the operator.
+remark.
 """
 
 from __future__ import annotations
