@@ -84,8 +84,6 @@ def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[
     mesosctl has added are left out, because `mesosctl bootstrap` removes them once they are no longer needed.
     """
     zone_names = {zone.name for zone in zones}
-    # `present` has all rules of the host. Among them, `denied` has the rules that block connections, and `added` has
-    # the rules that mesosctl has added.
     allowing_rules = firewall.present - firewall.denied
     for rule in sorted(allowing_rules - set(firewall.added)):
         if rule.source not in (ANY_IPV4, ANY_IPV6):

@@ -1,12 +1,10 @@
 """Describes the ingress for the commands that handle all services alike, such as `mesosctl status` and `reset`.
 
 On each ingress host, a controller program configures HAProxy and writes a status file. This module reads each host's
-file into an `IngressState`, and combines the states of all hosts into an `IngressHealth`. The commands reach these
-functions through `COMPONENT`, at the end of the module.
+file into an `IngressState`, and combines the states of all hosts into an `IngressHealth`.
 
 The status file reports two kinds of fault. The field `trouble` is a fault of the ingress itself, and makes the ingress
-unhealthy. The field `problems` lists faults of single apps, which do not affect the ingress's health. The class
-`Problem` is unrelated to that field: it is a finding for the operator, together with a fix.
+unhealthy. The field `problems` lists faults of single apps, which do not affect the ingress's health.
 """
 
 from __future__ import annotations
@@ -235,8 +233,6 @@ COMPONENT = Component(
     title="Ingress",
     # The stage of `mesosctl bootstrap` that starts the ingress.
     stage="ingress",
-    # `group` and `removal_modules` are for Ansible. They name the hosts' group in an Ansible inventory, and the modules
-    # that remove the ingress from a host that has lost the role.
     group="mesos_ingress",
     removal_modules=("ingress_service",),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Ingress).data_dir,)),

@@ -2,9 +2,6 @@
 
 The module `configuration` writes the flags into Marathon's start script. Here the flags are dicts from name to value,
 and a flag without a value (a switch) has the value "".
-
-A host runs either the "bundled" Marathon, which is part of mesosctl, or a Marathon that the operator has installed.
-Some flags depend on which Marathon the host runs.
 """
 
 from __future__ import annotations

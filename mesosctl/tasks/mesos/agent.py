@@ -1,11 +1,9 @@
 """Starts the Mesos agents, and describes them to commands such as `mesosctl status`, `doctor` and `reset`.
 
-`resources` declares the agent's service. `COMPONENT`, at the end of the module, is the description that the commands
-read.
+`resources` declares the agent's service.
 
 Most of the functions serve `status`. They build the shell code that examines the agent on one host, parse the output
-into an `AgentState`, and derive problems from that state. In the shell code, `tell KEY VALUE` prints a value for the
-parser.
+into an `AgentState`, and derive problems from that state.
 """
 
 from __future__ import annotations

@@ -9,13 +9,7 @@ trusts this certificate. Executors do not verify their agent, because it is on t
 
 Shell code on the host generates the files. The code runs in Mesos' configuration directory, which already has the
 host's own certificate (certificate.pem) and the cluster's CAs (ca.pem). The code keeps the host's "manifest" up to
-date, which is a list of the files that mesosctl has created. For that, mesosctl provides three shell functions:
-
-    record LINE      adds a line, such as `created /some/file`, to the manifest
-    forget - LINE    removes a line from the manifest
-    ascend - PATH    deletes the empty folders that mesosctl has created above a file
-
-The argument `-` fills in for a number that these functions use only to report errors.
+date, which is a list of the files that mesosctl has created.
 """
 
 from __future__ import annotations

@@ -7,10 +7,6 @@ The module `package` joins the fragments into scripts, and fills in these placeh
     {items}     glob patterns for the files to link, such as `bin/mesos*`
     {folders}   the subdirectories of the prefix that hold links, such as `sbin bin lib`
     {others}    optional code that adjusts the list of files to link: `NO_SCRIPTS` and `LINKED_LIBRARIES`
-
-The fragments call two shell functions that mesosctl defines in every script. `parents PATH` creates the missing
-directories above a path. `ascend - PATH` removes those directories again if they are empty. (The `-` fills in for a
-number that `ascend` uses only to report errors.)
 """
 
 # Defines `wanted`, which prints the files of the release that should have a link, as one relative path per line.

@@ -1,7 +1,5 @@
 """Describes the Mesos masters to the rest of mesosctl: their service, their status, and their removal.
 
-`COMPONENT`, at the end of the file, is the description that mesosctl's commands read.
-
 Most of the module serves `mesosctl status`, in three steps. `build_status_script` returns the shell commands that query
 the master on one host. `parse_status` turns their output into a `MasterState`. `judge_masters` combines the states of
 all masters into a `MastersHealth`.

@@ -3,10 +3,6 @@
 Builds made with autotools use `sbin`, and builds made with CMake, such as Clusterd's, use `bin`. With the links,
 systemd units, start scripts and checks need to know only one place. Each link is recorded in the host's manifest of
 what mesosctl has created, so that only those links are removed later.
-
-The commands use shell functions that mesosctl defines on the host. `record`, `recorded` and `forget` add, find and
-delete a line of the manifest. `parents` creates the folders above a path, and `ascend` deletes them once they are
-empty.
 """
 
 from __future__ import annotations

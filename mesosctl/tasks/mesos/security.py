@@ -5,8 +5,6 @@ A master gets all credentials of the inventory. An agent gets its own credential
 the credentials that its API accepts. An agent also has a key for signing its executors' tokens. That key is created on
 the agent's host, and never leaves the host.
 
-In a cluster with `secure: true`, mesosctl generates the secrets and keeps them in `cluster.vault`.
-
 A secured cluster also has *login files*, if it runs mesosctl's own implementation of Mesos (`logins.uses_login_files`).
 """
 

@@ -1,11 +1,5 @@
 """Finds out when a cluster's certificates expire, and turns that into warnings with advice on renewing them.
 
-There are three kinds of certificate:
-
-    HOST        a host's own certificate
-    AUTHORITY   the certificate of the CA that has signed a host's certificate
-    INGRESS     a certificate that the ingress (the cluster's reverse proxy) serves for apps
-
 `mesosctl status` uses this module in three steps. `build_certificate_query` makes a host print its installed
 certificates, `parse_certificate_answers` parses that output, and `report_expiring_certificates` reports the
 certificates that expire soon.

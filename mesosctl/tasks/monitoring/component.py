@@ -1,7 +1,5 @@
 """Describes monitoring to the rest of mesosctl: how to get its status, and what `mesosctl reset` removes.
 
-`COMPONENT`, at the end of the file, is the description that mesosctl's commands read.
-
 Most of the module serves `mesosctl status` and `doctor`, in three steps. `build_status_script` returns the shell
 commands that query Prometheus and Alertmanager on one host. `parse_status` parses their output into a
 `PrometheusState`. `judge_monitoring` combines the states of all monitoring hosts into a `MonitoringHealth`.

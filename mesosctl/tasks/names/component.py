@@ -5,9 +5,9 @@ Marathon's apps. Its status report has two kinds of errors. A *trouble* is a fau
 a firewall that blocks DNS. The report lists all troubles as `findings`. A *problem* is a mistake in a single app, such
 as a wrong label.
 
-`COMPONENT`, at the end of the file, is the description that mesosctl's commands read. `mesosctl status` and `doctor`
-work in three steps. `build_status_script` returns the shell commands that query one host. `parse_status` parses their
-output into a `ResolverState`. `judge_resolvers` combines the states of all hosts into a `ResolversHealth`.
+`mesosctl status` and `doctor` work in three steps. `build_status_script` returns the shell commands that query one
+host. `parse_status` parses their output into a `ResolverState`. `judge_resolvers` combines the states of all hosts into
+a `ResolversHealth`.
 """
 
 from __future__ import annotations

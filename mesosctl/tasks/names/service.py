@@ -3,8 +3,8 @@
 If the cluster uses the service, every agent's host gets the role `names` and runs it.
 
 The service's main process, the *controller*, is a program of mesosctl. The controller watches Marathon's apps and
-configures two other programs: unbound as the DNS resolver, and HAProxy for the VIPs. The VIPs live in a network
-namespace, which network.sh creates and connects to the host.
+configures two other programs: unbound as the DNS resolver, and HAProxy for the VIPs. Each of the two runs in a systemd
+unit of its own. The VIPs live in a network namespace, which network.sh creates and connects to the host.
 
 The controller also writes the resolv.conf for tasks. The Mesos agent notices that file without any flag, so turning
 this feature on does not restart the agent.

@@ -15,13 +15,8 @@ One exception comes before rules 2 to 4. An installed host that lacks its addres
 shows that the host has really moved. A network card may be down for a while, and the rules would then move the host to
 its management network. The safety check reports such an address as missing.
 
-The result for one host is a `ClusterAddress`, which the code calls a *place*. It is stored as `host.place`. The
-places of all hosts are also stored together, as `cluster.origins.learned.places`. A place has one of these kinds:
-
-    GIVEN      the inventory sets the address
-    RESOLVED   the other hosts get the address from DNS, so they notice if the DNS record changes
-    FOUND      mesosctl has found the address, and writes it into the other hosts' /etc/hosts
-    NAME       an earlier release of mesosctl has configured the services with the host's name, and they keep that name
+The result for one host is a `ClusterAddress`, which the code calls a *place*. It is stored as `host.place`. The places
+of all hosts are also stored together, as `cluster.origins.learned.places`.
 """
 
 from __future__ import annotations

@@ -10,9 +10,6 @@ The packages are installed at one of two times:
   cannot be moved to another transaction, because its units must be masked right before it is installed.
 - On any other host, `packages_for_role` installs them together with the service that needs them. On such a host,
   mesosctl may set up only that one service, and never call `resources`.
-
-Two shell functions are defined on the host. `recorded 'package NAME'` tests whether mesosctl has installed a package,
-and `starts_at_boot NAME` tests whether a service is enabled.
 """
 
 from __future__ import annotations

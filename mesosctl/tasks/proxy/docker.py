@@ -3,12 +3,6 @@
 The proxy goes into a drop-in for Docker's systemd unit. Older setups use /etc/sysconfig/docker instead, but the units
 of current Docker packages no longer read that file. mesosctl writes /etc/sysconfig/docker only on hosts where Docker
 still reads it. For the formats, see Environment= and EnvironmentFile= in systemd.exec(5).
-
-Docker's NO_PROXY also lists the *nodes*, which are the hosts of the cluster.
-
-The first half of the module returns resources. The second half serves three commands. `proxy show` compares Docker's
-settings with the inventory. `proxy test` checks which addresses Docker would reach through the proxy. `init --from`
-reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers both halves.
 """
 
 from __future__ import annotations

@@ -2,10 +2,6 @@
 
 `gitproxy` tunnels through the proxy with socat, as in the chapter "Git Proxy" of docs/install-guide.md. For the
 formats, see git-config(1) and the address type PROXY in socat(1).
-
-The module also serves three commands. `proxy show` compares git's settings with the inventory, `proxy test` checks
-which addresses git reaches through the proxy, and `init --from` reads the proxy of a host that was set up by hand.
-`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations

@@ -2,10 +2,6 @@
 
 This automates the chapter "Maven Proxy" of docs/install-guide.md. Maven has one file for all its settings, so the
 module `maven_settings` merges mesosctl's elements into the user's existing file.
-
-The module also serves three commands. `proxy show` compares Maven's settings with the inventory, `proxy test` checks
-which addresses Maven reaches through the proxy, and `init --from` reads the proxy of a host that was set up by hand.
-`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations

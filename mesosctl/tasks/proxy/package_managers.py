@@ -1,10 +1,6 @@
 """Sets the proxy of apt, dnf and yum.
 
 The proxy applies to all repositories. For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5).
-
-The module also serves three commands. `proxy show` compares the settings with the inventory. `proxy test` checks which
-addresses a package manager reaches through the proxy. `init --from` reads the proxy of a host that was set up by hand.
-`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations

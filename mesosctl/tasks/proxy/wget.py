@@ -2,10 +2,6 @@
 
 This automates the chapter "Wget Proxy" of docs/install-guide.md. wget2, which Fedora installs as wget, reads
 /etc/wget2rc instead. For the formats, see "Wgetrc Commands" in wget's manual, and wget2(1).
-
-The module also serves three commands. `proxy show` compares wget's settings with the inventory, `proxy test` checks
-which addresses wget reaches through the proxy, and `init --from` reads the proxy of a host that was set up by hand.
-`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations

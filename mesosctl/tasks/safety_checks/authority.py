@@ -1,11 +1,9 @@
 """Safety checks that compare the certificate authority (CA) on this machine with the CA that the hosts trust.
 
-"This machine" is the machine that runs mesosctl. Several machines may manage one secured cluster. A machine's vault may
-be out of date, or may lack the CA's private key (`vault.signer` is then None). The checks keep such a machine from
-installing the wrong secrets. They yield `Problem`s, which stop the run unless they are warnings.
+Several machines may manage one secured cluster. A machine's vault may be out of date, or may lack the CA's private key
+(`vault.signer` is then None). The checks keep such a machine from installing the wrong secrets.
 
-A *rotation* replaces the CA and the passwords in three steps. The hosts first trust the new CA too, then use the new
-CA, and finally drop the old CA. In every list of CAs or generations, the first item is in use.
+In every list of CAs or generations, the first item is in use.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Configures a ZooKeeper server: its user, folders, zoo.cfg, myid, log rotation and service files.
 
-A server's *place* is its data directories, client port and client address. If the inventory changes the place or the
-user, the server must *move*. The move happens later, while the server is stopped during a rolling restart (see
-`place.py`).
+If the inventory changes the place or the user, the server must *move*. The move happens later, while the server is
+stopped during a rolling restart (see `place.py`).
 
 The ids in `server.N` and `myid` come from the inventory, never from the order of hosts. Dynamic reconfiguration is off,
 so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see "Configuration Parameters" in the
