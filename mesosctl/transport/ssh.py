@@ -9,9 +9,6 @@ a client for each of these servers, as `ssh.client` says. The default, `auto`, t
 
 Both clients get their connection from `SshTransport`, and both accept only stored host keys.
 
-Both a "program" and a "script" are sh code. A program is sent on the shell's standard input, whereas a script is part
-of the command line.
-
 Two subclasses log in with fewer credentials, in order to test access to a host. `SingleKeyTransport` tests that one
 particular key is accepted. `TransportWithoutClusterKey` tests that logging in still works without the "cluster's key".
 That is the SSH key that mesosctl keeps for the cluster on this machine (`ClusterState.operator_key`).
