@@ -1,8 +1,7 @@
 """Works out which chapters of mesosctl's install guide a run of `mesosctl verify` has not checked, and why.
 
-Each acceptance check is a pytest test, and belongs to a chapter of docs/install-guide.md. A run can pass although it
-has skipped a whole chapter, for example because the inventory declares no proxy. The report lists each such gap as an
-`Omission`.
+A run can pass although it has skipped a whole chapter, for example because the inventory declares no proxy. The report
+lists each such gap as an `Omission`.
 
 A test is "shipped" if it comes with mesosctl. Users can add tests of their own, which belong to no chapter.
 """

@@ -6,8 +6,6 @@ leaves a host.
 
 The safety checks of `plan` are skipped. Otherwise a file that someone has edited could make a safety check stop the
 run, and the edit would not be reported.
-
-The runtime has the same version number as the mesosctl that installed it.
 """
 
 from __future__ import annotations

@@ -8,9 +8,6 @@ threads. The tests of each place therefore run in a forked copy of the collectin
 shipped checks of its place at the same time (`rounds.py`). It then lets pytest go through all tests in order, which
 runs the user's tests, and only reports the checks that have already run. The SSH connections stay in the main process
 (`cluster_access.py`).
-
-The base class `Fixtures` provides the fixtures. It also defines the attributes `_cluster`, `_nodes` (the selected
-hosts), `_role`, `_access` (to the hosts) and `_rounds`.
 """
 
 from __future__ import annotations

@@ -1,11 +1,4 @@
-"""The checks that `mesosctl verify` runs for SSH access, the open-files limit of login sessions, and host names.
-
-Two SSH keys are checked. The *operator's key* belongs to the person who runs mesosctl. The *nodes' key* lets Mesos'
-start scripts log in from a master to the other hosts as root.
-
-Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
-hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
-"""
+"""The checks that `mesosctl verify` runs for SSH access, the open-files limit of login sessions, and host names."""
 
 from __future__ import annotations
 

@@ -1,10 +1,6 @@
 """The checks that `mesosctl verify` runs for the Mesos masters and agents: their settings, programs and services.
 
 "The guide" below is docs/install-guide.md, which describes the manual installation that mesosctl automates.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
-once for the whole cluster.
 """
 
 from __future__ import annotations

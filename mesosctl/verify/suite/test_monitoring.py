@@ -2,9 +2,6 @@
 
 Prometheus must scrape every host and service, have working alert rules, and reach Alertmanager. All three programs must
 also require a password.
-
-Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
-hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
 """
 
 from __future__ import annotations

@@ -1,10 +1,6 @@
 """The checks that `mesosctl verify` runs for service discovery, which the service `mesos-names` provides.
 
-`mesos-names` gives Marathon's apps DNS names and virtual IP addresses (VIPs), so that tasks can reach the apps. A
-task's resolv.conf must list the service's DNS resolver, and the DNS records must match Marathon's current apps.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. The fixture `host` runs commands on the tested host (testinfra).
+A task's resolv.conf must list the service's DNS resolver, and the DNS records must match Marathon's current apps.
 """
 
 from __future__ import annotations

@@ -3,9 +3,6 @@
 Each tool (login shells, wget, Docker, Maven, git, the package manager …) must use the proxy to reach the outside, and
 must connect to the cluster's own hosts directly. The tool name "profile" stands for login shells, which read
 /etc/profile.
-
-Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
-hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
 """
 
 from __future__ import annotations

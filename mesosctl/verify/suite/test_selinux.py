@@ -2,9 +2,6 @@
 
 If the inventory sets no mode, a default mode counts as declared, and `cluster.origins.omits_selinux` is true. The mode
 UNMANAGED is different: it tells mesosctl to leave SELinux alone, so nothing is checked.
-
-Each test is one check, and its docstring is its title in the report. The `when` of `@check` selects the clusters that a
-test applies to. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
