@@ -59,8 +59,7 @@ def test_ctrl_c_says_what_was_done(drifted: Cluster) -> None:
     rest, _ = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 130, said + rest
     summary = next(line for line in rest.splitlines() if line.startswith("bootstrap "))
-    assert "interrupted" in summary
-    assert int(re.search(r"(\d+) changes", summary)[1]) >= len(HOSTS)
+    assert f"interrupted, {len(HOSTS)} hosts changed" in summary
     assert "Traceback" not in said + rest
     for host in HOSTS:
         assert "nofile" in drifted.sh(host, f"cat {LIMITS}")
