@@ -72,9 +72,9 @@ replace_unpacked() {
 is_emptied() { [ -f "$1/.mesosctl-files" ] && ! read -r _unpacked <"$1/.mesosctl-files"; }
 
 # fingerprint FOLDER: a checksum of the names, sizes, modes, owners and times of what an archive brought. Reading the
-# content would take too long for every run.
+# content would take too long for every run. Without TZ, find would look at /etc/localtime again for each file.
 fingerprint() {
-	find "$1" -name __pycache__ -prune -o -type f ! -name '.mesosctl-*' -printf '%P %s %m %U %Ts\n' 2>/dev/null | sort | cksum
+	TZ=UTC0 find "$1" -name __pycache__ -prune -o -type f ! -name '.mesosctl-*' -printf '%P %s %m %U %Ts\n' 2>/dev/null | sort | cksum
 }
 
 # note_edits INDEX FOLDER: says if the unpacked files were changed. They stay, because the change may be an urgent patch.
