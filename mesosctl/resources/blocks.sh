@@ -7,7 +7,7 @@ block() {
 	_block_range="\\|^$4\$|,\\|^$5\$|"
 
 	read_block "$1" "$4"
-	if [ "$_block_present" = "$_block_wanted" ] && [ -z "$_block_open_mode" ]; then say_unchanged "$1" send_old_block "$2"; return; fi
+	if is_same_text "$_block_present" "$_block_wanted" && [ -z "$_block_open_mode" ]; then say_unchanged "$1" send_old_block "$2"; return; fi
 
 	announce_block "$1"
 	notify "$1" "$_block_readers"
@@ -48,6 +48,13 @@ read_block() {
 	esac
 }
 
+# is_same_text PRESENT WANTED: in a dry run, WANTED may only have the checksum of a long text: see abbreviations.py.
+is_same_text() {
+	[ "$1" != "$2" ] || return 0
+	case $2 in *"mesosctl-sha256 "*) _digest=$(printf %s "$1" | sha256sum) || return 1 ;; *) return 1 ;; esac
+	case $2 in *"mesosctl-sha256 ${_digest%% *}"*) return 0 ;; *) return 1 ;; esac
+}
+
 # is_private MODE: whether it leaves nothing to group and others.
 is_private() { case $1 in *00) return 0 ;; *) return 1 ;; esac; }
 
@@ -58,7 +65,7 @@ announce_block() {
 		say "$1" does remove
 	elif [ -z "$_block_present" ]; then
 		_why=add
-	elif [ "$_block_present" != "$_block_wanted" ]; then
+	elif ! is_same_text "$_block_present" "$_block_wanted"; then
 		_why=change
 	else
 		_why="mode $_block_open_mode"

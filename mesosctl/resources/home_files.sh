@@ -30,7 +30,7 @@ home_block() {
 	esac
 
 	if [ -n "$9" ] && is_private "$6" && ! is_private "${_home_mode:-600}"; then _block_open_mode=$_home_mode; fi
-	if [ "$_block_present" = "$9" ] && [ -z "$_block_open_mode" ]; then home_keep "$9"; return; fi
+	if is_same_text "$_block_present" "$9" && [ -z "$_block_open_mode" ]; then home_keep "$9"; return; fi
 
 	home_check_writable || return 0
 	announce_block "$1"
@@ -74,7 +74,7 @@ home_file() {
 	home_open "$@" || return 0
 	if [ -z "$_home_mode" ]; then
 		_why=create
-	elif [ "$_home_text" != "$8" ]; then
+	elif ! is_same_text "$_home_text" "$8"; then
 		_why=change
 	elif [ "$_home_mode" != "$6" ]; then
 		_why="mode $_home_mode becomes $6"

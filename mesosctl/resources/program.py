@@ -29,6 +29,7 @@ from itertools import groupby
 from typing import TypeGuard
 
 from mesosctl.model.user_account import UserAccount
+from mesosctl.resources.abbreviations import LONGEST_SENT_TEXT, abbreviate
 from mesosctl.resources.home_files import HomeBlock, HomeFile, HomeFileReverted
 from mesosctl.resources.types import (
     Account,
@@ -201,6 +202,8 @@ def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
     """
     if isinstance(item, Command):
         return replace(item, apply="")
+    if isinstance(item, Block | HomeFile) and len(item.content) > LONGEST_SENT_TEXT:
+        return replace(item, content=abbreviate(format_block(item) if isinstance(item, Block) else item.content))
     if isinstance(item, Packages):
         return replace(item, proxy=(), may_go_early=False)
     if isinstance(item, PackageVersions):
