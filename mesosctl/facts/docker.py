@@ -73,6 +73,8 @@ class DockerFacts:
 
     mesosctl may also turn on live-restore for the duration of one restart. That does not count here.
     """
+    stop_commands: tuple[str, ...] = ()
+    """The `ExecStop` entries that systemd has loaded for docker.service, as `systemctl show` prints them."""
     swarm: bool = False
     """Whether the daemon is a member of a swarm, which rules out live-restore."""
     config: str = "/etc/docker/daemon.json"
@@ -163,6 +165,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         live_restore={"true": True, "false": False}.get(live_restore),
         has_live_restore_flag=bool(answer.first("docker_live_restore_flag")),
         has_own_live_restore=bool(answer.first("docker_own_live_restore")),
+        stop_commands=tuple(answer.all("docker_stop_command")),
         swarm=swarm not in ("", "inactive"),
         config=answer.first("docker_config") or defaults.config,
         settings=base64.b64decode(settings[0]).decode(errors="surrogateescape") if settings else None,

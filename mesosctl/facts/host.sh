@@ -79,14 +79,15 @@ docker_main_pid=
 if [ -d /run/systemd/system ]; then
 	# One call for all units, which answers with a paragraph for each. Docker's comes first.
 	# shellcheck disable=SC2086 # one word each
-	_shown=$(systemctl show -p Id -p ActiveState -p MainPID -p EnvironmentFiles docker.service $_units 2>/dev/null)
-	_is_docker=1 _id='' _state=''
+	_shown=$(systemctl show -p Id -p ActiveState -p MainPID -p EnvironmentFiles -p ExecStop docker.service $_units 2>/dev/null)
+	_is_docker=1 _id='' _state='' _pid=''
 	# shellcheck disable=SC2034 # docker.sh reads docker_main_pid
 	while IFS='=' read -r _key _value; do
 		case $_key in
 		Id) _id=${_value%.service} ;;
 		ActiveState) _state=$_value ;;
-		MainPID) [ -z "$_is_docker" ] || docker_main_pid=$_value ;;
+		MainPID) if [ -n "$_is_docker" ]; then docker_main_pid=$_value; else _pid=$_value; fi ;;
+		ExecStop) [ -z "$_is_docker" ] || note docker_stop_command "$_value" ;;
 		EnvironmentFiles)
 			_file=${_value%% *}
 			if [ -n "$_is_docker" ] && [ "$_file" = /etc/sysconfig/docker ] && grep -qsi '^[^#]*_proxy *=' "$_file"; then
@@ -95,7 +96,8 @@ if [ -d /run/systemd/system ]; then
 			;;
 		"")
 			if [ -z "$_is_docker" ] && [ "$_state" = active ]; then note running "$_id"; fi
-			_is_docker='' _state=''
+			if [ "$_id $_state" = "mesos-agent active" ]; then note agent_pid "$_pid"; fi
+			_is_docker='' _state='' _pid=''
 			;;
 		esac
 	done <<-END

@@ -94,6 +94,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     is_default = "docker.live_restore" in cluster.origins.edition
     preamble = f"is_default={'1' if is_default else ''} own_keys={sh('|'.join(daemon_json.OWN_KEYS))}\n"
+    if engine.live_restore:
+        preamble += "was_in_effect=1\n"
     preamble += _build_preamble(engine)
     setting = FileCommand(
         name=_describe_setting(engine),
@@ -202,9 +204,13 @@ def _build_daemon_reload(engine: DockerFacts) -> Command:
     The check succeeds if systemd has loaded the drop-in exactly when the file exists.
     """
     is_loaded = _build_drop_in_test(engine)
+
+    # A drop-in that was loaded in the facts still is, unless this program has had to write its file again.
+    was_loaded = any(SHUTDOWN_SCRIPT in command for command in engine.stop_commands)
+    shortcut = '[ -z "$has_changed" ] || ' if was_loaded else ""
     return Command(
         name="systemd knows how Docker stops at shutdown",
-        check=f"if [ -e {DROP_IN} ]; then {is_loaded}; else ! {is_loaded}; fi",
+        check=f"if [ -e {DROP_IN} ]; then {shortcut}{is_loaded}; else ! {is_loaded}; fi",
         apply="systemctl daemon-reload",
     )
 

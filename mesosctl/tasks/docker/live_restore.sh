@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Turns live-restore on for good, and off again. It follows restart.sh and has its variables, and these:
-#   is_default  not empty if only the edition asks for the setting, and not the inventory itself
-#   own_keys    the keys that mesosctl writes into daemon.json, separated by |
+#   is_default     not empty if only the edition asks for the setting, and not the inventory itself
+#   own_keys       the keys that mesosctl writes into daemon.json, separated by |
+#   was_in_effect  not empty if the daemon had live-restore when this run gathered the facts
 #
 # OWN exists while the key in daemon.json is ours. It says `joining` while we add the key, and `leaving` while we remove
 # it, which makes it false for a moment. If it says `on` and the key is absent, somebody else has removed the key.
@@ -9,11 +10,14 @@
 OWN=$S/docker-live-restore
 HOW_TO_ADD='The owner of that file can add "live-restore": true to its settings'
 
+# has_added_setting: whether we have added the setting, and are not about to remove it.
+has_added_setting() { [ -f "$OWN" ] && { read -r _state <"$OWN"; [ "$_state" = on ]; }; }
+
 # is_overruled: whether the operator has changed our setting.
-is_overruled() { [ "$(cat "$OWN" 2>/dev/null)" = on ] && in_file false; }
+is_overruled() { has_added_setting && in_file false; }
 
 # was_removed: whether somebody has removed our setting, or the whole file.
-was_removed() { [ "$(cat "$OWN" 2>/dev/null)" = on ] && ! in_file ''; }
+was_removed() { has_added_setting && ! in_file ''; }
 
 # has_other_owner: whether daemon.json exists, and we have not created it or somebody has added keys to it.
 has_other_owner() {
@@ -45,12 +49,13 @@ in_swarm() {
 	case $(timeout 20 "$docker" info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null) in '' | inactive) return 1 ;; esac
 }
 
-# is_in_effect VALUE: a question would start a stopped engine through its socket.
-is_in_effect() { ! daemon_pid >/dev/null || live_restore "$1"; }
+# is_in_effect: whether the daemon has read the `true` in daemon.json. One that had the setting still has it after a
+# reload or a restart, which saves the slow `docker info`. A question would start a stopped engine through its socket.
+is_in_effect() { [ -n "${was_in_effect-}" ] || ! daemon_pid >/dev/null || live_restore true; }
 
 is_settled_for_good() {
+	if has_added_setting && in_file true && is_in_effect; then return 0; fi
 	! is_overruled || return 1
-	if [ "$(cat "$OWN" 2>/dev/null)" = on ] && in_file true && is_in_effect true; then return 0; fi
 	_reason=$(obstacle) || return 1
 	# A daemon keeps a setting that is gone from its file, but only until it restarts.
 	if was_removed || { daemon_pid >/dev/null && ! survives_restart; }; then

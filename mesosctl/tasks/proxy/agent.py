@@ -56,7 +56,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         # The check fails for such an agent, and `notify` then restarts the agent. `apply` is the shell's no-op. The
         # check passes if a restart is already pending. mesosctl marks a pending restart with a file in `$S/dirty`,
         # where `$S` is its state directory on the host.
-        check = f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
+        check = f"known_agent={facts.agent_pid}\n"
+        check += f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
         desired.append(Command(name=_RUNNING_AGENT_RESOURCE, check=check, apply=":", notify=(SERVICE,)))
     return desired
 

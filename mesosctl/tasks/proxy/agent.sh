@@ -5,9 +5,12 @@
 # proxy_variables: prints the proxy's variables of the environment on standard input, as sorted lines.
 proxy_variables() { grep -zE '^(https?|ftp|no)_proxy=.' | tr '\0' '\n' | sort; }
 
-# find_agent: sets agent to its process id, or fails if it is not running.
+# find_agent: sets agent to its process id, or fails if it is not running. The head may set known_agent, the id in the
+# host's facts. While that process lives, systemd need not be asked.
 find_agent() {
-	if [ -d /run/systemd/system ]; then
+	if [ -d "/proc/${known_agent:-0}" ]; then
+		agent=$known_agent
+	elif [ -d /run/systemd/system ]; then
 		agent=$(systemctl show -p MainPID mesos-agent.service 2>/dev/null)
 		agent=${agent#MainPID=}
 	else

@@ -112,6 +112,18 @@ def test_the_file_is_as_before_once_the_setting_is_removed(tmp_path, before):
     assert os.listdir(tmp_path / "state") == []
 
 
+def test_a_daemon_that_had_the_setting_in_the_facts_is_not_asked_again(tmp_path):
+    host = Host(tmp_path, None)
+    host.run("turn_on_for_good")
+    (tmp_path / "docker").write_text("#!/bin/sh\n: >asked\n")
+
+    assert host.run("was_in_effect=1; is_settled_for_good").returncode == 0
+    assert not (tmp_path / "asked").exists()
+
+    host.config.write_text('{"live-restore": false}')
+    assert host.run("was_in_effect=1; is_settled_for_good").returncode == 1
+
+
 @pytest.mark.parametrize("edited", ['{"a": 1, "live-restore": true}', '{"a": 1,\n "live-restore": true,\n "b": 2}'])
 def test_the_setting_is_removed_wherever_it_has_moved(tmp_path, edited):
     host = Host(tmp_path, None)
