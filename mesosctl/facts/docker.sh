@@ -104,9 +104,11 @@ docker_engine() {
 	fi
 	[ "${_pid:-0}" != 0 ] && [ -r "/proc/$_pid/cmdline" ] || return 0
 	note docker_pid "$_pid"
-	_named=
-	! grep -aqs -e --config-file "/proc/$_pid/cmdline" ||
-		_named=$(tr '\0' '\n' <"/proc/$_pid/cmdline" | sed -n '/^--config-file$/{n;p;}; s/^--config-file=//p')
+	docker_flags=$nl$(tr '\0' '\n' <"/proc/$_pid/cmdline")$nl
+	case $docker_flags in
+	*"$nl--config-file="* | *"$nl--config-file$nl"*) _named=${docker_flags##*"$nl--config-file"?} && _named=${_named%%"$nl"*} ;;
+	*) _named= ;;
+	esac
 	_config=${_named:-$_config}
 	note docker_config "$_config"
 	_said=$(timeout 10 "$_client" info --format '{{.LiveRestoreEnabled}} {{.Swarm.LocalNodeState}} {{.ServerVersion}} {{.ContainersRunning}}' 2>/dev/null) || return 0
@@ -118,7 +120,7 @@ docker_engine() {
 	fi
 	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
 	case $_said in true\ *)
-		if grep -qszxE -e '--live-restore(=(1|[tT].*))?' "/proc/$_pid/cmdline"; then note docker_live_restore_flag 1; fi
+		case $docker_flags in *"$nl--live-restore$nl"* | *"$nl--live-restore="[1tT]*) note docker_live_restore_flag 1 ;; esac
 		# The containers are safe unless the file turns live-restore off for the next daemon.
 		grep -qszE '"live-restore"[[:space:]]*:[[:space:]]*false' "$_config" || return 0
 		;;
@@ -129,13 +131,14 @@ docker_engine() {
 	[ -z "$_running" ] || "$_client" inspect --format "{{.Name}} $docker_task_id" $_running 2>/dev/null |
 		sed "s|^/|$n docker_container |"
 }
-_pid=
+# The running daemon's command line, with an argument on each line.
+docker_flags=
 docker_engine
 [ ! -f "$S/docker-live-restore" ] || note docker_own_live_restore 1
 if [ -n "$docker_mirrors" ] || [ -f "$S/docker-mirrors" ] || recorded "created $_config"; then
 	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
 	[ ! -f "$S/docker-mirrors" ] || tell docker_own_mirrors "$(cat "$S/docker-mirrors")"
-	if grep -aqs -e --registry-mirror "/proc/${_pid:-0}/cmdline"; then note docker_mirror_flag 1; fi
+	case $docker_flags in *--registry-mirror*) note docker_mirror_flag 1 ;; esac
 fi
 if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 	# each file by itself, because apt reads none if two contradict each other

@@ -7,7 +7,7 @@ fi
 [ ! -f /etc/mesos-task-ports.nft ] || note task_port_rules 1
 if [ "$may_filter" = 1 ] || [ "$deep" = 1 ]; then
 	if locate ip; then
-		ip -o address show 2>/dev/null | while read -r _ _name _ _address _; do tell interface "$_address $_name"; done
+		note_addresses interface
 	else
 		# A minimal system gets `ip` only later in the run.
 		for _address in $(hostname -I 2>/dev/null); do note interface "$_address"; done

@@ -20,6 +20,14 @@ locate() {
 	return 1
 }
 
+# note_addresses KEY: notes each of the host's addresses with its device. Several scripts need them, but `ip` runs once.
+note_addresses() {
+	ip_listing=${ip_listing-$(ip -o address show 2>/dev/null)}
+	[ -z "$ip_listing" ] || while read -r _ _name _ _address _; do note "$1" "$_address $_name"; done <<-END
+		$ip_listing
+	END
+}
+
 known_format
 
 # sudo drops SSH_CONNECTION (client, its port, this host's address, sshd's port), but the process that started it has it.

@@ -88,6 +88,8 @@ mesos_seeks() {
 # mesos_rejects FILE DIRECTORY: whether the agent has exited in the last minute, and since the file was written, because
 # the file's flags do not fit the checkpoint in its work_dir.
 mesos_rejects() {
+	# shellcheck disable=SC3013 # dash and bash have -ot, which saves a process but may ignore fractions of a second
+	[ ! "$1" -ot "$2/meta/slaves/latest/slave.info" ] || return 1
 	[ -n "$(find "$1" -newer "$2/meta/slaves/latest/slave.info" 2>/dev/null)" ] || return 1
 	_written=$(($(stat -c %Y "$1") + 1)) _recent=$(($(date +%s) - 60))
 	journalctl --quiet -n 200 -o cat --since="@$((_written > _recent ? _written : _recent))" \

@@ -21,7 +21,7 @@ done <"$S/cluster"
 if [ "$deep" != 1 ] && [ -z "$new_bridge$_has_moved" ] && [ "${3:-none}" = "$own_address" ]; then
 	note address "$3"
 else
-	ip -o address show 2>/dev/null | while read -r _ _name _ _address _; do tell address "$_address $_name"; done
+	note_addresses address
 fi
 if [ -n "$lookups" ]; then
 	[ -z "$own_name" ] || lookups="$lookups ${_hostname:-}"

@@ -71,7 +71,8 @@ zk_place() { case $1 in *[[:space:]]*) return 1 ;; /*) ;; *) return 1 ;; esac; }
 
 # zk_unread PATH: why a directory of data cannot be read, nothing if it can, or is missing.
 zk_unread() {
-	_why=$(find "$1/" "$1/version-2/" -maxdepth 1 2>&1 >/dev/null | sed -n -e '/No such file or directory$/d' -e 's/^find: //p' | head -n 1)
+	_why=$(find "$1/" "$1/version-2/" -maxdepth 1 2>&1 >/dev/null)
+	[ -z "$_why" ] || _why=$(printf '%s\n' "$_why" | sed -n -e '/No such file or directory$/d' -e 's/^find: //p' | head -n 1)
 	if [ -z "$_why" ] && [ -f "$1/myid" ] && ! [ -r "$1/myid" ]; then _why="cannot open '$1/myid'"; fi
 	echo "$_why"
 }

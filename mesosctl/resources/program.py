@@ -74,7 +74,7 @@ _FUNCTION_SERIES = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.
 """A series of consecutive function definitions."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """Matches a word that could be the name of a shell function. Variables and parts of paths do not match."""
-_PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
+_PLAIN_CHECK = re.compile(r":|true|(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
 """Matches a `Command.check` that is one silent command with literal arguments. Such a check needs no subshell."""
 
 STATE_DIR = "/var/lib/mesosctl"

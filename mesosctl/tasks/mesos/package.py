@@ -257,9 +257,10 @@ def _link_release_part(
     )
     values = {**part._asdict(), "prefix": sh(prefix), "others": adjust_wanted}
 
-    check = link_scripts.DEFINE_WANTED + link_scripts.DEFINE_PLACED + '[ "$(wanted | sort)" = "$(placed | sort)" ]'
+    check = link_scripts.DEFINE_WANTED + link_scripts.DEFINE_PLACED
+    check += 'links=$(placed | sort); [ "$(wanted | sort)" = "$links" ]'
     if must_exist:
-        check += ' && [ -n "$(placed)" ]'
+        check += ' && [ -n "$links" ]'
 
     # If the two lists differ, all links are removed and created anew. `refresh` then runs ldconfig.
     remove = link_scripts.DEFINE_PLACED + link_scripts.REMOVE_LINKS

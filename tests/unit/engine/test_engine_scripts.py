@@ -62,6 +62,8 @@ def test_installed_services_are_found_in_the_notes_on_a_host() -> None:
     ("check", "is_plain"),
     [
         ("[ ! -e /var/lib/x ]", True),
+        (":", True),
+        ("true; exit", False),
         ("grep -q '^a = $b; c' /etc/x 2>/dev/null", True),
         ("grep -q a /etc/x; exit", False),
         ("grep -q a /etc/x && cd /tmp", False),
