@@ -29,7 +29,8 @@ BEGIN = re.compile(r"echo (\w+)-'begin'")
 """What every program prints first."""
 NONCE = re.compile(r"^n=(\S+) w=", re.MULTILINE)
 STEPS = re.compile(
-    r"^(?:if )?(?:put_file|put_directory|restore|block|setting|link|account|packages|archive|(?:un)?service|command_)"
+    r"^(?:if )?(?:put_file|put_directory|home_file|(?:home_)?(?:restore|block)|setting|link|account|packages"
+    r"|archive|(?:un)?service|command_)"
     r" (\d+) ",
     re.MULTILINE,
 )
