@@ -34,6 +34,7 @@ from mesosctl.clients.volumes import (
 from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.support.frozen import frozen
 
 
 def id_prefix(app: str) -> str:
@@ -114,7 +115,7 @@ class StoredVolume(Volume):
         return bool(self.megabytes and self.used_bytes and self.used_bytes > self.megabytes * 2**20)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class DeletedEntry:
     """An entry of the trash that the agent deleted early, in order to free disk space."""
 
@@ -126,7 +127,7 @@ class DeletedEntry:
     """When it was deleted, in seconds since the epoch."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Holdings:
     """The tasks, live volumes and trash entries on one agent."""
 

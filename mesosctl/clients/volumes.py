@@ -18,6 +18,7 @@ from mesosctl.clients import endpoints
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import DeclaredCluster, Host, Role
+from mesosctl.support.frozen import frozen
 from mesosctl.transport.http.client import HttpClient
 
 Json = dict[str, Any]
@@ -60,7 +61,7 @@ class Volume:
     """The framework id of the Marathon that reserved it, or "" if that is unknown."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Task:
     """A running or starting task."""
 
@@ -73,7 +74,7 @@ class Task:
     framework_id: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class AgentReport:
     """The volumes and tasks of one agent."""
 

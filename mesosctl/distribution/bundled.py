@@ -29,7 +29,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from importlib.resources.abc import Traversable
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO
@@ -41,6 +41,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Bundle, Platform
 from mesosctl.support.atomic_files import write_atomically
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
@@ -81,7 +82,7 @@ _ROOT = "mesos"
 """The top-level folder in the archive. It is dropped when the archive is unpacked."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class ArchiveEntry:
     """A file of the archive: its content, or the target of a symbolic link."""
 

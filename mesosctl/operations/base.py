@@ -19,13 +19,14 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Report, Status
 from mesosctl.operations import hooks
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect
 
 Precondition = Callable[[ClusterReader], None]
 """A function that raises MesosctlError if the cluster's state does not allow an operation to be planned."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class PlannedRun:
     """Steps that will be applied to the hosts that `context` selects. With `revert`, the steps will be undone."""
 
@@ -97,7 +98,7 @@ class Outcome:
     """The report whose summary and exit code stand for the whole operation, if there is such a report."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Impact:
     """What a plan means for the apps and jobs that run on the cluster.
 

@@ -42,6 +42,7 @@ from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
+from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
@@ -68,7 +69,7 @@ class Performed(Generic[P, R]):
         return self.outcome.report if self.outcome else self.plan.report
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Checked:
     """The result of `check_only`."""
 

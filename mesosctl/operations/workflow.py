@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -28,6 +28,7 @@ from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
 from mesosctl.settings.mask import Mask
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.proxy_overrides.commands import allow_disabling
 
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
     from mesosctl.operations.bundles.offline import BundleSource
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Inputs:
     """What `run_steps` needs to know about the operation that calls it. A `ClusterReader` fills in these fields."""
 

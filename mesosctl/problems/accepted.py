@@ -6,12 +6,13 @@ When a safety check finds a problem, the check calls `Accepted.covers` to learn 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from mesosctl.problems import Problem
+from mesosctl.support.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Accepted:
     """Decides which refusals may be ignored during an operation.
 

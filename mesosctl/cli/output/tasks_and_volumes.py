@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.operations.storage.fill_cost import EndangeredEntry
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import format_duration, host_list, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import DeletedEntry, Holdings, StoredVolume
     from mesosctl.clients.volumes import Task
+    from mesosctl.operations.storage.fill_cost import EndangeredEntry
 
 
 def format_killed_tasks(tasks: Iterable[Task]) -> Iterator[str]:

@@ -17,7 +17,6 @@ from __future__ import annotations
 import base64
 import shlex
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from mesosctl.engine.probe import ask
@@ -27,6 +26,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.inspection.proxy.proxy_answers import TEST_HOST_NAME, list_distinct_urls, parse_trials
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import format_login, make_urls, password, with_login
 from mesosctl.tasks.proxy.advice import list_proxied_mirrors
@@ -40,7 +40,7 @@ DOWNLOAD_FAILURES = ("package-download", "package-unknown")
 """The ids of package installation errors whose real cause may be that the proxy has refused the download."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Destinations:
     """What a host may download to test the proxy."""
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, field, replace
 from typing import Any
 
 from mesosctl.engine.failure_causes import NO_SPACE, make_crash_loop_error
@@ -30,6 +30,7 @@ from mesosctl.resources.program import without_comments, without_indentation
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.expiry import CRITICAL_PERIOD
+from mesosctl.support.frozen import frozen
 from mesosctl.support.polling import wait_until
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.tasks import components
@@ -49,7 +50,7 @@ from mesosctl.transport.http import certificate_ends
 UNKNOWN_VERSION = "unknown version"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ClusterStatus:
     """The status of each host that was asked, and the health of each component."""
 

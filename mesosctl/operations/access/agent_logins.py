@@ -10,14 +10,13 @@ such a version, the file is updated once more, so that the masters stop acceptin
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import agent_principal
 from mesosctl.operations.context import ClusterReader
 from mesosctl.resources.types import Resource
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Stage
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.earlier_releases import shared_login
@@ -80,7 +79,7 @@ def make_steps_to_end_shared_login(context: ClusterReader) -> list[Step]:
     return [] if may_still_be_needed else [make_logins_step(shared_login.refuse_shared_login(cluster))]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class RevokedSecrets:
     """The secrets that are revoked when a host leaves a secured cluster."""
 

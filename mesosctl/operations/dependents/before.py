@@ -17,7 +17,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -30,6 +30,7 @@ from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
@@ -74,7 +75,7 @@ class Dependent(NamedTuple):
         return Uses(self.id, self.definition)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Withdrawal:
     """The removal of something that apps may use, such as secrets or DNS names."""
 

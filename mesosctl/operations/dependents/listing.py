@@ -10,7 +10,6 @@ A `Run` reuses the operation's SSH connections, so fetching the list takes only 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from mesosctl.engine.probe import ask_one
@@ -19,6 +18,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.context import ClusterReader
+from mesosctl.support.frozen import frozen
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.tasks.common.local_http import pack_output, unpack_ok_response
 from mesosctl.tasks.marathon import service
@@ -33,7 +33,7 @@ _JOBS = "/v1/jobs"
 _TIMEOUT = 60.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Listing:
     """Marathon's apps, pods and jobs. They are kept as raw JSON, because most operations need not decode them."""
 

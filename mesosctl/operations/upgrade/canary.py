@@ -17,6 +17,7 @@ from mesosctl.model.report import HostFailure, Report, Status
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.support.frozen import frozen
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
@@ -25,7 +26,7 @@ RECOVERY_SECONDS = 180
 """How long the services of an upgraded host may take to work again. Leaders may change meanwhile."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class CanaryFailure:
     """The state of the cluster after a failed upgrade of the canaries and the attempt to roll them back."""
 

@@ -12,7 +12,6 @@ have the path and the checksum of its releases.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
@@ -22,6 +21,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.upgrade import canary
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.mesos import logins, security
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
@@ -41,7 +41,7 @@ SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_htt
 """Flags of masters and agents that other hosts must agree with."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ImplicitUpgrade:
     """The plan for an upgrade within a `bootstrap`."""
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from mesosctl import tasks
 from mesosctl.engine.probe import ask
@@ -18,6 +18,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, PackageVersions, Resource
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
@@ -28,7 +29,7 @@ CLUSTER_SOFTWARE = replace(SOFTWARE, components=("zookeeper_package", "mesos_pac
 """Like `SOFTWARE` but without Java, which counts as a part of the operating system."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class PackageVersion:
     """The installed, the wanted and the available versions of one package on a host."""
 
@@ -50,7 +51,7 @@ class PackageVersion:
         return self.installed in self.offered
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class HostPackages:
     """The versions of a host's Java, ZooKeeper and Mesos packages."""
 

@@ -10,7 +10,7 @@ rollback, an OS package is changed right before the restart of the service that 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 
 from mesosctl import tasks
@@ -35,6 +35,7 @@ from mesosctl.operations.upgrade.package_versions import (
 )
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, Stage, components, identity
 from mesosctl.tasks.common import former_version
 from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
@@ -334,7 +335,7 @@ def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 _SERVICE_STAGE_NAMES = frozenset(stage.name for stage in SERVICE_STAGES)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Former:
     """What the hosts have kept of the version from before an upgrade, and whether a rollback is possible."""
 
