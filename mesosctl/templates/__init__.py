@@ -11,6 +11,7 @@ test, and not by the first user with an unusual password.
 from __future__ import annotations
 
 import functools
+import threading
 from collections.abc import Hashable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from jinja2 import Environment, Template
 
 FOLDER = Path(__file__).parent
+_COMPILING = threading.Lock()
+"""All hosts' threads need a template at the same moment. Without this lock, each of them would compile it."""
 
 
 @functools.lru_cache(maxsize=64)
@@ -37,7 +40,8 @@ def render(path: str, shared_values: NamedTuple | None = None, /, **values: Hash
 
 @functools.cache
 def _load_template(name: str) -> Template:
-    return _get_environment().get_template(f"{name}.j2")
+    with _COMPILING:
+        return _get_environment().get_template(f"{name}.j2")
 
 
 @functools.cache
