@@ -22,7 +22,6 @@ from __future__ import annotations
 import functools
 import gzip
 import hashlib
-import importlib.resources
 import io
 import os
 import tarfile
@@ -30,7 +29,6 @@ import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
-from importlib.resources.abc import Traversable
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
@@ -39,6 +37,7 @@ from mesosctl.distribution import dependencies
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Bundle, Platform
 from mesosctl.support.atomic_files import write_atomically
 from mesosctl.support.frozen import frozen
@@ -78,6 +77,9 @@ release=${{self%/{path}}}
 """
 FIRST_STEPS = {runtime_programs.MARATHON.path: '. "$release/lib/mesosctl/marathon-by-hand.sh"\n'}
 """Shell lines that a launcher runs before its program, by the launcher's path."""
+_PACKAGE_FOLDER = Path(__file__).parents[1]
+_PREFIX_FOLDER = Path(__file__).with_name("prefix")
+"""The scripts, templates and examples, which are copied into the archive as they are."""
 _ROOT = "mesos"
 """The top-level folder in the archive. It is dropped when the archive is unpacked."""
 
@@ -103,8 +105,14 @@ def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         if not host_facts or not runs_bundled(cluster, host, host_facts):
             continue
         if (platform := platform_of(host, host_facts)) and platform not in bundles:
-            bundles[platform] = ensure_bundle(platform, cluster.state_dir / "bundles", cluster)
+            bundles[platform] = _ensure_cluster_bundle(cluster, platform)
     return replace(cluster, bundles=bundles)
+
+
+@once_per_cluster
+def _ensure_cluster_bundle(cluster: Cluster, platform: Platform) -> Bundle:
+    """Return the cluster's bundle for a platform. A command needs it for its checks, its plan and its run."""
+    return ensure_bundle(platform, cluster.state_dir / "bundles", cluster)
 
 
 def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
@@ -189,10 +197,9 @@ def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) 
     }
 
     for path, file in _list_runtime_files():
-        content[f"{site}/{path}"] = ArchiveEntry(file.read_bytes())
-    # The folder `prefix` next to this module has the scripts, templates and examples, which are copied as they are.
-    for path, file in _walk_files(importlib.resources.files(__package__).joinpath("prefix"), ""):
-        content[path] = ArchiveEntry(file.read_bytes(), executable=path.startswith("sbin/"))
+        content[f"{site}/{path}"] = ArchiveEntry(Path(file).read_bytes())
+    for path, file in _walk_files(_PREFIX_FOLDER, ""):
+        content[path] = ArchiveEntry(Path(file).read_bytes(), executable=path.startswith("sbin/"))
 
     for path, module in LAUNCHERS.items():
         launcher = LAUNCHER_TEMPLATE.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))
@@ -218,17 +225,16 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
     return data.getvalue()
 
 
-def _list_runtime_files() -> Iterator[tuple[str, Traversable]]:
+def _list_runtime_files() -> Iterator[tuple[str, os.PathLike[str]]]:
     """Yield each file of mesosctl that hosts need, with its path. These are `runtime/`, `shared/` and `__init__.py`."""
-    root = importlib.resources.files("mesosctl")
-    yield "mesosctl/__init__.py", root.joinpath("__init__.py")
+    yield "mesosctl/__init__.py", _PACKAGE_FOLDER / "__init__.py"
     for package in ("runtime", "shared"):
-        yield from _walk_files(root.joinpath(package), f"mesosctl/{package}/")
+        yield from _walk_files(_PACKAGE_FOLDER / package, f"mesosctl/{package}/")
 
 
-def _walk_files(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]:
+def _walk_files(folder: os.PathLike[str], prefix: str) -> Iterator[tuple[str, os.PathLike[str]]]:
     """Yield each file below a folder with its path, which begins with `prefix`. Bytecode and Markdown are skipped."""
-    for item in sorted(folder.iterdir(), key=lambda item: item.name):
+    for item in sorted(os.scandir(folder), key=lambda item: item.name):
         # Only a source checkout has Markdown files, and they are documentation for developers.
         if item.is_file() and not item.name.endswith((".pyc", ".md")):
             yield prefix + item.name, item
@@ -252,9 +258,9 @@ def _fingerprint_inputs(platform: Platform) -> str:
     ]
     parts += _installed_versions(platform)
 
-    own_files = [*_list_runtime_files(), *_walk_files(importlib.resources.files(__package__).joinpath("prefix"), "")]
+    own_files = [*_list_runtime_files(), *_walk_files(_PREFIX_FOLDER, "")]
     for path, file in own_files:
-        status = os.stat(str(file))
+        status = os.stat(file)
         parts.append(f"{path} {status.st_size} {status.st_mtime_ns}")
 
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:32]

@@ -52,16 +52,16 @@ def prepare_cluster_for_run(
     if store and components:
         users.store_users(cluster)
 
-    if "ssh_keys" in components:
-        choose_keys = key_files.choose_keys_for_run if makes_ssh_keys else key_files.merge_keys_from_hosts
-        cluster = replace(cluster, keys=choose_keys(cluster, facts, store=store))
-
     if "mesos_package" in components:
         # Imported only when needed, because it would take a sixth of the time that most commands need to start.
         from mesosctl.distribution import bundled
 
         # Add mesosctl's own Mesos runtime, packed for each platform among the hosts.
         cluster = bundled.attach_bundles(cluster, survey.facts)
+
+    if "ssh_keys" in components:
+        choose_keys = key_files.choose_keys_for_run if makes_ssh_keys else key_files.merge_keys_from_hosts
+        cluster = replace(cluster, keys=choose_keys(cluster, facts, store=store))
 
     # `survey.servers` is None if the ZooKeeper, master and Marathon hosts outside the run were not contacted. In that
     # case it is unknown which phase those hosts are in, so the current phases cannot be kept.
