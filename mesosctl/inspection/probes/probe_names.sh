@@ -55,9 +55,13 @@ of_tasks() {
 	} | tail -n 1 | tr -d ' '
 }
 
-# is_proxied NAME: whether an HTTP client in a new command task would send the name to a proxy instead of looking it up.
+# have_tasks_proxy: whether a new command task gets a proxy. The `grep` spares most hosts the many processes of `of_tasks`.
+have_tasks_proxy() {
+	find_agent && grep -qE 'https?_proxy' "/proc/$agent/environ" && [ -n "$(of_tasks http_proxy)$(of_tasks https_proxy)" ]
+}
+
+# is_proxied NAME: whether an HTTP client in such a task would send the name to the proxy instead of looking it up.
 is_proxied() {
-	find_agent && [ -n "$(of_tasks http_proxy)$(of_tasks https_proxy)" ] || return 1
 	_exceptions=,$(of_tasks no_proxy), _domain=.$1
 	while [ "$_domain" != "${_domain#*.}" ]; do
 		_domain=${_domain#*.}
@@ -66,7 +70,7 @@ is_proxied() {
 }
 
 if ip route get "$resolver" 2>/dev/null | grep -q '^local '; then
-	if is_proxied "app.$app_domain" || is_proxied "app.$vip_domain"; then
+	if have_tasks_proxy && { is_proxied "app.$app_domain" || is_proxied "app.$vip_domain"; }; then
 		echo "command proxied"
 	else
 		echo "command $(try host.conf /proc/self/ns/net)"

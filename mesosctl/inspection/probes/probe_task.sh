@@ -1,8 +1,10 @@
 # shellcheck shell=sh disable=SC2016,SC2093
 # The task of a probe: listens on $PORT0, says so, and ends by itself in case it is not killed. Debian's systems always
 # have Perl, and Red Hat's a Python.
-if perl -MSocket=pack_sockaddr_in6 -e 1 2>/dev/null; then
-	exec perl -MSocket=:all -e '$| = 1;
+# Loading Perl's module Socket costs more than the rest of the task, so the test only looks for its file.
+if perl -e 'exit !($] >= 5.014 && grep -r "$_/Socket.pm", @INC)' 2>/dev/null; then
+	exec perl -e '$| = 1;
+use Socket qw(pack_sockaddr_in6 pack_sockaddr_in sockaddr_family IN6ADDR_ANY INADDR_ANY SOCK_STREAM SOL_SOCKET SO_REUSEADDR);
 $address = $ENV{ANY} eq "::" ? pack_sockaddr_in6($ENV{PORT0}, IN6ADDR_ANY) : pack_sockaddr_in($ENV{PORT0}, INADDR_ANY);
 $listens = socket(LISTENER, sockaddr_family($address), SOCK_STREAM, 0) && setsockopt(LISTENER, SOL_SOCKET, SO_REUSEADDR, 1)
 	&& bind(LISTENER, $address) && listen(LISTENER, 64);
