@@ -21,7 +21,7 @@ from mesosctl.support.text import host_list, list_some
 from mesosctl.tasks.common import is_named_after_ssh_only_address
 from mesosctl.tasks.ssh.policy import uses_operator_key
 from mesosctl.transport import TransportError
-from mesosctl.verify.accounts import look_up_account
+from mesosctl.verify.accounts import look_up_account, look_up_login_account
 from mesosctl.verify.checks import check
 from mesosctl.verify.host_names import resolve_node_names
 
@@ -82,13 +82,11 @@ def list_authorized_keys_files(host: Host, user: UserAccount) -> list[str]:
     return [path if path.startswith("/") else f"{user.home}/{path}" for path in paths if path != "none"]
 
 
-def assert_key_is_authorized(host: Host, user_name: str, public_key: str, key_name: str) -> None:
+def assert_key_is_authorized(host: Host, user: UserAccount, public_key: str, key_name: str) -> None:
     """Assert that a user's authorized keys files have the key, and that only the user and root can change them.
 
     Skips the check if `bootstrap` cannot have installed the key: sshd reads no such file, or the file is not writable.
     """
-    user = look_up_account(host, user_name)
-    assert user, f"the host has no account {user_name}"
     paths = list_authorized_keys_files(host, user)
     if not paths:
         pytest.skip(f"sshd reads no keys of {user.name} (AuthorizedKeysFile none)")
@@ -121,14 +119,17 @@ def has_operator_key(cluster: Cluster) -> bool:
 def test_operator_key(host: Host, node: Node, cluster: Cluster) -> None:
     """The operator's key is accepted, and only root and the user can change the accepted keys"""
     # Prefer the user who has really logged in, because ~/.ssh/config may override the inventory's user.
-    user = host.check_output('echo "${SUDO_USER:-}"') or node.ssh.user
+    name, user = look_up_login_account(host, node.ssh.user)
+    assert user, f"the host has no account {name}"
     assert_key_is_authorized(host, user, cluster.keys.operator_public, "the operator's key")
 
 
 @check(when=lambda cluster: bool(cluster.keys.node_public) and cluster.ssh_keys.manages_authorized_keys)
 def test_nodes_key(host: Host, cluster: Cluster) -> None:
     """The nodes' key is accepted for root"""
-    assert_key_is_authorized(host, "root", cluster.keys.node_public, "the nodes' key")
+    root = look_up_account(host, "root")
+    assert root, "the host has no account root"
+    assert_key_is_authorized(host, root, cluster.keys.node_public, "the nodes' key")
 
 
 @check(Role.MASTER, when=lambda cluster: bool(cluster.keys.node_public))

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain
 from typing import Any
+from urllib.parse import quote
 
 import pytest
 from testinfra.host import Host
@@ -216,16 +217,24 @@ def test_agent_master(host: Host, cluster: Cluster) -> None:
 
 
 @check(Role.AGENT)
-def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
+def test_registered(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent is registered and active with the leading master"""
-    require_active_agent(node, cluster, ask)
+    require_active_agent(host, node, cluster, ask)
 
 
-def require_active_agent(node: Node, cluster: Cluster, ask: Ask) -> Any:
+def require_active_agent(host: Host, node: Node, cluster: Cluster, ask: Ask) -> Any:
     """Return the leading master's JSON entry for the agent on `node`.
 
     Fails unless the agent is registered and active.
     """
+    # If every agent fetched the list of all agents, the work would grow with the square of their number. So first ask
+    # only for the id that the agent has stored.
+    state_dir = host.run("readlink %s", f"{cluster.agent(node).work_dir}/meta/slaves/latest").stdout.strip()
+    if agent_id := state_dir.rpartition("/")[2]:
+        for agent in ask_leading_master(ask, cluster, f"/slaves?slave_id={quote(agent_id)}").json["slaves"]:
+            if agent["active"] and is_agent_of(node, agent, cluster):
+                return agent
+
     agents = ask_leading_master(ask, cluster, "/slaves").json["slaves"]
     known = [agent for agent in agents if is_agent_of(node, agent, cluster)]
     assert known, "the leading master does not know it"
@@ -254,7 +263,7 @@ def has_zones_or_disks(cluster: Cluster) -> bool:
 @check(Role.AGENT, when=has_zones_or_disks)
 def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent has the declared zone, region and disks, and its MOUNT disks are mounted"""
-    agent_entry = require_active_agent(node, cluster, ask)
+    agent_entry = require_active_agent(host, node, cluster, ask)
     domain = agent_entry.get("domain", {}).get("fault_domain", {})
     for kind, name in (("zone", node.zone), ("region", node.region)):
         assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"
