@@ -56,7 +56,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
         self._encoding = "utf-8"
 
     def run(self, command: str, *args: str, **_: Any) -> CommandResult:
-        """Run a command on the host, and return its exit status and exact output.
+        """Run a command on the host, and return its exit status and output.
 
         Raises TransportError if the connection is lost, or if the response is incomplete.
         """

@@ -13,7 +13,7 @@ import io
 import re
 import shlex
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import cast
 from urllib.parse import SplitResult, urlsplit
 
@@ -27,6 +27,7 @@ from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.tasks.common.local_http import TLS_CLIENT
 from mesosctl.transport import TransportError
 from mesosctl.transport.http.client import HttpAnswer, Login
+from mesosctl.verify.rounds import map_in_same_rounds
 
 Ask = Callable[[Node, Role, str], HttpAnswer]
 """The type of the fixture `ask`, which requests a path from the service that a node runs for a role.
@@ -127,7 +128,9 @@ def ask_all(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, Http
 
     Hosts that do not respond are left out.
     """
-    return dict(_iterate_responses(ask, cluster, role, path))
+    nodes = cluster.with_role(role)
+    answers = map_in_same_rounds(lambda node: _try_asking(ask, node, role, path), nodes)
+    return {node.name: answer for node, answer in zip(nodes, answers, strict=True) if answer}
 
 
 def ask_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
@@ -135,15 +138,24 @@ def ask_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
 
     Raises AssertionError if no master serves the path.
     """
-    for _, answer in _iterate_responses(ask, cluster, Role.MASTER, path):
+    unasked = list(cluster.with_role(Role.MASTER))
+    while unasked:
+        answer = _try_asking(ask, unasked.pop(0), Role.MASTER, path)
+        if not answer:
+            continue
         if answer.status == 200:
             return answer
+
+        # A master that does not lead redirects to the leader, so ask that one next.
+        leader = urlsplit(answer.headers.get("location", "")).hostname
+        unasked.sort(key=lambda node: node.address != leader)
     raise AssertionError("no master leads")
 
 
-def _iterate_responses(ask: Ask, cluster: Cluster, role: Role, path: str) -> Iterator[tuple[str, HttpAnswer]]:
-    for node in cluster.with_role(role):
-        try:
-            yield node.name, ask(node, role, path)
-        except (AssertionError, TransportError) as error:
-            raise_if_refused(error)
+def _try_asking(ask: Ask, node: Node, role: Role, path: str) -> HttpAnswer | None:
+    """Return a service's response, or None if there is none. A refused SSH login still raises its error."""
+    try:
+        return ask(node, role, path)
+    except (AssertionError, TransportError) as error:
+        raise_if_refused(error)
+        return None

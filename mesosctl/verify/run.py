@@ -5,9 +5,8 @@ one *place*. A place is the name of a host, or `WHOLE_CLUSTER` for a test of the
 
 The tests are collected once for all places. pytest keeps its state in the process, so it cannot run tests in parallel
 threads. The tests of each place therefore run in a forked copy of the collecting process. That process first runs the
-shipped checks of its place at the same time (`rounds.py`). It then lets pytest go through all tests in order, which
-runs the user's tests, and only reports the checks that have already run. The SSH connections stay in the main process
-(`cluster_access.py`).
+shipped checks of its place at the same time (`rounds.py`). It then lets pytest run the remaining tests in order,
+such as the user's. The SSH connections stay in the main process (`cluster_access.py`).
 """
 
 from __future__ import annotations
@@ -18,10 +17,11 @@ import os
 import sys
 from collections.abc import Callable, Generator, Sequence
 from concurrent.futures import Future, wait
-from contextlib import closing, redirect_stderr, redirect_stdout
-from dataclasses import dataclass, replace
+from contextlib import closing, redirect_stderr, redirect_stdout, suppress
+from dataclasses import dataclass
 from functools import partial
 from importlib.resources import as_file, files
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -52,6 +52,8 @@ EXPLANATION_OPTIONS = ("--tb=short", "-o", "verbosity_assertions=2")
 The short traceback style is used because the long style prints every argument of a test, including the whole `Cluster`
 object. The verbosity keeps pytest from shortening values, because only a complete secret is reliably masked.
 """
+SHIPPED_ONLY_OPTIONS = ("-p", "no:unraisableexception")
+"""Options for a run without the user's tests. That plugin ends a run with full garbage collections, which are slow."""
 HOSTS_PER_CPU = 4
 """How many hosts are checked at the same time for each CPU. Most of a check's time is spent waiting for the network."""
 
@@ -94,6 +96,8 @@ def run(
     with as_file(files("mesosctl.verify").joinpath("suite")) as suite:
         plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
         options = ["-c", os.devnull, f"--rootdir={suite}", *PLAIN_OPTIONS, *EXPLANATION_OPTIONS, *keyword_options]
+        if not folders:
+            options += SHIPPED_ONLY_OPTIONS
 
         # pytest's own report is discarded by redirecting the output. The plugin that prints the report cannot simply be
         # turned off, because pytest 8 then explains no failed comparison.
@@ -182,8 +186,6 @@ class Plugin(Fixtures):
 
         self._reports: list[pytest.TestReport] = []
         """The reports of the running test. Used only in a host's process."""
-        self._finished_checks: dict[pytest.Item, FinishedCheck] = {}
-        """The shipped checks that have run ahead of pytest's loop. Used only in a host's process."""
         self._failure: TransportError | None = None
         """The connection error that ended the host's checks early. Used only in a host's process."""
 
@@ -358,18 +360,21 @@ class Plugin(Fixtures):
         Returns the result with all outcomes, and a separate list with only the outcomes of shipped checks.
         """
         self._tested_host_name = place
-        self._run_independent_checks(items)
+        finished_checks = self._run_independent_checks(items)
+        remaining = [item for item in items if item not in finished_checks]
+        next_items = dict(pairwise(remaining))
 
         outcomes, check_outcomes = [], []
-        for item, next_item in zip(items, [*items[1:], None], strict=True):
+        for item in items:
             self._reports = []
-            item.config.hook.pytest_runtest_protocol(item=item, nextitem=next_item)
+            if item in finished_checks:
+                self._report_finished_check(item, finished_checks[item])
+            else:
+                item.config.hook.pytest_runtest_protocol(item=item, nextitem=next_items.get(item))
 
             if self._reports:
                 is_shipped = self._is_shipped(item)
                 outcome = read_outcome(item, self._reports, is_shipped=is_shipped, mask=self.report_mask)
-                if item in self._finished_checks:
-                    outcome = replace(outcome, seconds=self._finished_checks[item].seconds)
                 outcomes.append(outcome)
                 if is_shipped:
                     check_outcomes.append(outcome)
@@ -379,8 +384,8 @@ class Plugin(Fixtures):
         failure = to_host_failure(self._failure, self._mask) if self._failure else None
         return VerifyResult(place, tuple(outcomes), failure), check_outcomes
 
-    def _run_independent_checks(self, items: Sequence[pytest.Item]) -> None:
-        """Run the shipped checks at the same time, and keep how they have ended in `_finished_checks`.
+    def _run_independent_checks(self, items: Sequence[pytest.Item]) -> dict[pytest.Item, FinishedCheck]:
+        """Run the shipped checks at the same time, and return how each has ended.
 
         pytest cannot set up fixtures in threads. So a check that needs any other fixture than those below is left to
         pytest, like the user's tests.
@@ -404,17 +409,21 @@ class Plugin(Fixtures):
             return self._is_shipped(check) and not has_other_marks and not has_other_fixtures
 
         checks = [item for item in items if isinstance(item, pytest.Function) and is_independent(item)]
-        finished = self._rounds.run_checks([partial(call_check, check) for check in checks])
-        self._finished_checks = dict(zip(checks, finished, strict=True))
 
-    @pytest.hookimpl(tryfirst=True)
-    def pytest_pyfunc_call(self, pyfuncitem: pytest.Function) -> bool | None:
-        """Give pytest the result of a check that has already run. Returning None makes pytest call the test."""
-        if pyfuncitem not in self._finished_checks:
-            return None
-        if error := self._finished_checks[pyfuncitem].error:
-            raise error
-        return True
+        # Log in once, instead of letting each check ask the main process. The checks themselves report a failure.
+        if checks and self._tested_host_name != WHOLE_CLUSTER:
+            with suppress(TransportError):
+                fixtures["host"]()
+
+        finished = self._rounds.run_checks([partial(call_check, check) for check in checks])
+        return dict(zip(checks, finished, strict=True))
+
+    def _report_finished_check(self, item: pytest.Item, check: FinishedCheck) -> None:
+        """Record the report of a check that has already run. pytest's set-up would cost more than the check itself."""
+        call = pytest.CallInfo.from_call(check.raise_error, "call")
+        call.duration = check.seconds
+        self.pytest_runtest_makereport(call)
+        self.pytest_runtest_logreport(pytest.TestReport.from_item_and_call(item, call))
 
     def _is_shipped(self, item: pytest.Item) -> bool:
         return item.path.parent == self._suite

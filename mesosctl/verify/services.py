@@ -18,17 +18,27 @@ from testinfra.host import Host
 RUNLEVELS = ("2", "3", "4", "5")
 """Multi-user runlevels, in which services start without systemd (Linux Standard Base)."""
 
+# Prints nothing if the host's init is not systemd (sd_booted(3)). The property UnitFileState cannot replace
+# `is-enabled`, because systemd caches it, and would miss a link that was deleted by hand.
+_SHOW_UNIT = """\
+[ -d /run/systemd/system ] || exit 0
+systemctl show -p ActiveState -p Restart -p LimitNOFILE "$unit" || exit
+printf IsEnabled=
+systemctl is-enabled "$unit" || true
+"""
+
 
 @functools.cache
-def has_systemd(host: Host) -> bool:
-    """Whether the host's init is systemd (sd_booted(3))."""
-    return bool(host.run("test -d /run/systemd/system").rc == 0)
+def _read_unit(host: Host, name: str) -> dict[str, str]:
+    """Return all that the checks need to know of a service's unit. The result is empty on a host without systemd."""
+    lines = host.check_output(f"unit=%s\n{_SHOW_UNIT}", name).splitlines()
+    return {key: value for key, _, value in (line.partition("=") for line in lines)}
 
 
 def assert_starts_at_boot(host: Host, name: str) -> None:
     """Fail if the service does not start at boot."""
-    if has_systemd(host):
-        state = host.run("systemctl is-enabled %s", name).stdout.strip()
+    if unit := _read_unit(host, name):
+        state = unit["IsEnabled"]
         assert state == "enabled", f"its unit is {state or 'unknown'}"
         return
 
@@ -43,16 +53,17 @@ def assert_starts_at_boot(host: Host, name: str) -> None:
 
 def assert_restarts_on_exit(host: Host, name: str) -> None:
     """Fail if the service is not restarted after it exits. Skips the check on a host without systemd."""
-    if not has_systemd(host):
+    unit = _read_unit(host, name)
+    if not unit:
         pytest.skip("without systemd, nothing restarts it")
-    restart = host.check_output("systemctl show -p Restart --value %s", name)
+    restart = unit.get("Restart", "unknown")
     assert restart == "always", f"Restart= is {restart}"
 
 
 def assert_running(host: Host, name: str) -> None:
     """Fail if the service is not running."""
-    if has_systemd(host):
-        state = host.run("systemctl is-active %s", name).stdout.strip()
+    if unit := _read_unit(host, name):
+        state = unit.get("ActiveState")
         assert state == "active", f"its unit is {state or 'unknown'}"
     else:
         status = host.run("/etc/init.d/%s status", name)
@@ -61,8 +72,8 @@ def assert_running(host: Host, name: str) -> None:
 
 def assert_open_files_limit(host: Host, name: str, minimum: int) -> None:
     """Fail if the service may open fewer than `minimum` files."""
-    if has_systemd(host):
-        limit = host.check_output("systemctl show -p LimitNOFILE --value %s", name)
+    if unit := _read_unit(host, name):
+        limit = unit["LimitNOFILE"]
     else:
         status = host.check_output("/etc/init.d/%s status", name)
         pid_match = re.search("[0-9]+", status)

@@ -7,6 +7,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,7 @@ from testinfra.modules import modules
 
 from mesosctl.transport.ssh import SshTransport
 from mesosctl.verify.backend import Backend, SuiteHost
-from mesosctl.verify.commands import run_together
+from mesosctl.verify.commands import run_binary_safe, run_together
 from tests.integration.sshd import Sshd, make_cluster, make_key
 
 EVERY_BYTE = bytes(range(256))
@@ -60,7 +61,8 @@ def site(tmp_path_factory: pytest.TempPathFactory, folder: Path) -> Iterator[Sit
     node = sshd.host("h1", key=key)
     with closing(SshTransport(make_cluster(home, node))) as transport:
         connection = transport.connect(node)
-        ours = SuiteHost(Backend(node.name, lambda name, command: run_together(connection, name, [command])[0]))
+        run = partial(run_binary_safe, lambda command: run_together(connection, node.name, [command])[0])
+        ours = SuiteHost(Backend(node.name, run))
         ours.backend.set_host(ours)
         yield Site(ours, theirs, sshd, folder)
     sshd.stop()

@@ -16,6 +16,7 @@ from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
+from mesosctl.verify.rounds import map_in_same_rounds
 
 TITLE = "Firewall"
 
@@ -36,28 +37,31 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
     if node.has(Role.MARATHON):
         ports.append((Role.MARATHON, cluster.marathon.client_port))
 
+    targets = [(server, port) for role, port in ports for server in cluster.with_role(role)]
+    results = map_in_same_rounds(lambda target: is_let_in(host, *target), targets)
+
     blocked: list[str] = []
     down: list[str] = []
-    for role, port in ports:
-        for server in cluster.with_role(role):
-            if server.name in down:
-                continue
-
-            # bash opens a TCP connection when it is told to open the path /dev/tcp/HOST/PORT.
-            attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
-            # "Connection refused" shows that the firewall let the attempt through. A closed port is not an error here,
-            # because some ports are normally closed: only ZooKeeper's leader listens on the peer port.
-            if attempt.rc == 0 or "refused" in attempt.stderr:
-                continue
-
-            if is_down(server, on):
-                down.append(server.name)
-            else:
-                blocked.append(f"{server.name}:{port}")
+    for (server, port), was_let_in in zip(targets, results, strict=True):
+        if was_let_in or server.name in down:
+            continue
+        if is_down(server, on):
+            down.append(server.name)
+        else:
+            blocked.append(f"{server.name}:{port}")
 
     assert not blocked, f"no connection to {', '.join(blocked)}"
     if down:
         pytest.skip(f"{', '.join(down)} cannot be reached by SSH either, so a firewall is not the likely cause")
+
+
+def is_let_in(host: Host, server: Node, port: int) -> bool:
+    """Whether an attempt to connect from `host` gets through to a server's port."""
+    # bash opens a TCP connection when it is told to open the path /dev/tcp/HOST/PORT.
+    attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
+    # "Connection refused" shows that the firewall let the attempt through. A closed port is not an error here, because
+    # some ports are normally closed: only ZooKeeper's leader listens on the peer port.
+    return attempt.rc == 0 or "refused" in attempt.stderr
 
 
 def is_down(server: Node, on: Callable[[Node], Host]) -> bool:

@@ -21,6 +21,7 @@ from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
+from mesosctl.verify.rounds import map_in_same_rounds
 from mesosctl.verify.services import (
     assert_open_files_limit,
     assert_restarts_on_exit,
@@ -59,14 +60,15 @@ def query_all_modes(on: ConnectToNode, cluster: Cluster) -> dict[str, str]:
 
     The mode is "" for a server that is unreachable or not serving.
     """
-    modes = {}
-    for node in cluster.with_role(Role.ZOOKEEPER):
+
+    def query_mode(node: Node) -> tuple[str, str]:
         try:
-            modes[node.name] = query_server_mode(on(node), cluster)
+            return node.name, query_server_mode(on(node), cluster)
         except TransportError as error:
             raise_if_refused(error)
-            modes[node.name] = ""
-    return modes
+            return node.name, ""
+
+    return dict(map_in_same_rounds(query_mode, cluster.with_role(Role.ZOOKEEPER)))
 
 
 @check(Role.ZOOKEEPER)
@@ -191,7 +193,7 @@ def test_zookeeper_requires_tls(host: Host, cluster: Cluster) -> None:
 def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None:
     """The server shows its clients a valid certificate of the cluster's authority"""
     skip_if_too_old_for_tls(host, cluster)
-    if not host.exists("openssl"):
+    if host.run("command -v openssl").rc != 0:
         pytest.skip("the host has no openssl")
 
     address = endpoint(node.address, cluster.zookeeper.client_port)

@@ -16,12 +16,10 @@ from mesosctl.engine.command import run_command
 from mesosctl.engine.scripts import render_script
 from mesosctl.errors import UsageError
 from mesosctl.inspection.logs import LogLine, LogReader, Since, find_component, parse_since
-from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.sessions.shell import ends_with_exit
-from mesosctl.verify.backend import Backend, SuiteHost
+from mesosctl.verify.backend import Backend
 from mesosctl.verify.commands import COMMANDS_AT_ONCE, run_together
-from mesosctl.verify.host_names import resolve_node_names
 
 
 @dataclass
@@ -114,12 +112,12 @@ def test_commands_that_are_sent_together_run_at_the_same_time(tmp_path) -> None:
     assert reader.stdout == b"met\n"
 
 
-@pytest.mark.parametrize("arrived", range(9))
+@pytest.mark.parametrize("arrived", range(6))
 def test_a_check_gets_no_answer_whose_output_or_errors_were_cut_off(arrived: int) -> None:
     command = "echo a; echo b >&2"
     with pytest.raises(TransportError):
         make_backend(Shell(lines=arrived)).run(command)
-    whole = make_backend(Shell(lines=9)).run(command)
+    whole = make_backend(Shell(lines=6)).run(command)
     assert (whole.stdout, whole.stderr) == ("a\n", "b\n")
 
 
@@ -189,21 +187,6 @@ def test_the_logs_of_apache_mesos_and_clusterd_get_full_timestamps(tmp_path: Pat
 def test_no_moments(text: str) -> None:
     with pytest.raises(UsageError, match="is not a valid time"):
         parse_since(text)
-
-
-def test_names_are_looked_up_many_to_a_round_trip() -> None:
-    programs = []
-
-    class Resolver(Shell):
-        def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
-            programs.append(program)
-            getent = 'getent() { [ "$2" != h60 ] && echo "127.0.0.${2#h} STREAM $2" && echo "::1 RAW"; }\n'
-            return super().run(getent + program, on_line, timeout=timeout)
-
-    nodes = [Host(name=f"h{number}", address=f"127.0.0.{number}", roles=frozenset()) for number in range(100)]
-    addresses = list(resolve_node_names(SuiteHost(make_backend(Resolver())), nodes))
-    assert addresses == [(node, set() if node.name == "h60" else {node.address, "::1"}) for node in nodes]
-    assert len(programs) == 3
 
 
 def test_an_unknown_service_names_the_known_ones() -> None:

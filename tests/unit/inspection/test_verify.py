@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import os
 import re
 import signal
@@ -47,7 +48,7 @@ class Mute:
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
         nonce = program.partition("'%s\\n' '")[2].partition(" ")[0]
-        failures = ",:1:," * count_commands(program)
+        failures = base64.b64encode(b":1\0.\0" * count_commands(program)).decode()
         for line in (f"{nonce} begin", failures, "", f"{nonce} end 0"):
             on_line(line)
         return Completed(0, "no")
@@ -108,8 +109,8 @@ def test_a_host_gets_one_login_and_its_commands_in_a_few_round_trips(cluster, mo
         found = look(cluster, Selection(HOSTS[:1]))
 
     assert len(found["m1"].outcomes) > 20
-    assert len(round_trips) <= 5
-    assert sum(round_trips) > 20
+    assert len(round_trips) <= 2
+    assert 10 < sum(round_trips) <= 15
     assert logins.count("m1") == 1
 
 
