@@ -29,7 +29,7 @@ NAMESPACES = ("setpriv", "--pdeathsig=KILL", "unshare", "--net", "--pid", "--for
 GET_NOMAD = "put `nomad` on PATH, or run: micromamba create -p DIR -c conda-forge nomad, and give --nomad DIR/bin/nomad"
 
 
-def measure(system: Orchestrator, many: int, upgraded: int) -> dict[str, float]:
+def measure(system: Orchestrator, many: int, upgraded: int, pause: float) -> dict[str, float]:
     """All figures of one system. Every other process of this namespace belongs to it."""
 
     def deploy(name: str, count: int, version: int = 1) -> None:
@@ -45,13 +45,22 @@ def measure(system: Orchestrator, many: int, upgraded: int) -> dict[str, float]:
     figures["idle memory, MB"] = megabytes()
     singles = [seconds(partial(deploy, f"one{number}", 1)) for number in range(SINGLES)]
     figures["one instance, right after another, ms"] = 1000 * statistics.median(singles)
+
+    # Nomad sends its updates in batches, so a launch right after another is its worst case. The pauses differ, so that
+    # the launches do not all meet a periodic timer at the same point.
+    after_pause = []
+    for number in range(SINGLES):
+        time.sleep(pause * (1 + number / SINGLES / 4))
+        after_pause.append(seconds(partial(deploy, f"paused{number}", 1)))
+    figures["one instance, after a pause, ms"] = 1000 * statistics.median(after_pause)
+
     listing = partial(subprocess.run, system.listing, env=system.environment, capture_output=True, check=True)
     figures["listing on the command line, ms"] = 1000 * statistics.median(seconds(listing) for _ in range(LISTINGS))
 
     deploy("upgraded", upgraded)
     until(lambda: system.is_upgraded("upgraded", upgraded))
     figures[f"rolling upgrade of {upgraded} instances, s"] = seconds(upgrade)
-    until(lambda: sleepers() == SINGLES + upgraded, pause=0.1)
+    until(lambda: sleepers() == 2 * SINGLES + upgraded, pause=0.1)
 
     before = megabytes()
     deploy("previous", 1)
@@ -86,13 +95,13 @@ def sleepers() -> int:
     return sum(line.split(b"\0")[:-1] == SLEEPER.encode().split() for line in of_processes("cmdline"))
 
 
-def in_namespaces(kind: str, path: Path, many: int, upgraded: int) -> dict[str, float]:
+def in_namespaces(kind: str, path: Path, many: int, upgraded: int, pause: float) -> dict[str, float]:
     """Measure Nomad's program or a checkout of mesosctl."""
     with tempfile.TemporaryDirectory(prefix="bench-", dir="/tmp") as folder, ExitStack() as stack:
         if kind == "nomad":
             stack.callback(remove_cgroups_of_nomad)
         inside = ["--inside", kind, str(path), folder, "--instances", str(many), "--upgraded", str(upgraded)]
-        command = [*NAMESPACES, sys.executable, "-m", "tests.bench.beside_nomad", *inside]
+        command = [*NAMESPACES, sys.executable, "-m", "tests.bench.beside_nomad", *inside, "--pause", str(pause)]
         printed = subprocess.run(command, cwd=THIS_CHECKOUT, stdout=subprocess.PIPE, check=True).stdout
     figures: dict[str, float] = json.loads(printed)
     return figures
@@ -108,13 +117,13 @@ def remove_cgroups_of_nomad() -> None:
             os.rmdir(folder)
 
 
-def _inside(kind: str, path: str, folder: str, many: int, upgraded: int) -> None:
+def _inside(kind: str, path: str, folder: str, many: int, upgraded: int, pause: float) -> None:
     if os.getpid() != 1:
         raise SystemExit("--inside is for this program's own use")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     system = (Nomad if kind == "nomad" else Bundled)(Path(path), Path(folder))
     try:
-        print(json.dumps(measure(system, many, upgraded)))
+        print(json.dumps(measure(system, many, upgraded, pause)))
     except BaseException:
         for log in Path(folder).glob("*.log"):
             print(f"{log.name}:\n{log.read_text()[-2000:]}", file=sys.stderr)
@@ -138,12 +147,13 @@ def main() -> None:
     parser.add_argument("--checkout", type=Path, action="append", default=[], help="also measure this checkout")
     parser.add_argument("--instances", type=int, default=100)
     parser.add_argument("--upgraded", type=int, default=20, help="instances of the rolling upgrade")
+    parser.add_argument("--pause", type=float, default=4.0, help="the least seconds before a launch after a pause")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--json", type=Path, help="write the figures to this file, too")
     parser.add_argument("--inside", nargs=3, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.inside:
-        _inside(*options.inside, options.instances, options.upgraded)
+        _inside(*options.inside, options.instances, options.upgraded, options.pause)
         return
     if os.geteuid() != 0:
         parser.error("creating namespaces needs root")
@@ -161,7 +171,7 @@ def main() -> None:
     samples: dict[str, list[dict[str, float]]] = {name: [] for name in systems}
     for _ in range(options.rounds):
         for name, (kind, path) in systems.items():
-            samples[name].append(in_namespaces(kind, path, options.instances, options.upgraded))
+            samples[name].append(in_namespaces(kind, path, options.instances, options.upgraded, options.pause))
     medians = {
         name: {figure: statistics.median(each[figure] for each in rounds) for figure in rounds[0]}
         for name, rounds in samples.items()

@@ -1,6 +1,9 @@
 """mesosctl with each of its SSH clients, beside a loop over `ssh`, on the same targets with the same payload.
 
 All contenders take turns within a round, and ratios are taken within a round. It judges nothing.
+
+Each client is compared with a loop that uses the same key exchange. The default of OpenSSH 9 is post-quantum, and costs
+both sides several times the CPU of Paramiko's Curve25519.
 """
 
 from __future__ import annotations
@@ -20,9 +23,15 @@ from tests.bench.compared_tools import Contender
 from tests.bench.targets import Targets, inventory, is_possible
 
 CHECKOUT = Path(__file__).parents[2]
-CLIENTS = ("default", "paramiko", "openssh")
-"""The values of the inventory's key `ssh.client`. With `default`, the key is left out."""
-HEAD = "| first / second run | s | times the ssh loop | CPU of the client, s |\n|---|---|---|---|"
+LOOPS = {
+    "default": compared_tools.ssh_loop,
+    "paramiko": compared_tools.ssh_loop,
+    "openssh": compared_tools.ssh_loop_by_default,
+}
+"""The loop to compare with, for each value of the inventory's key `ssh.client`. With `default`, the key is left out."""
+HEAD = (
+    "| first / second run | s | times the loop with the same key exchange | CPU of the client, s |\n|---|---|---|---|"
+)
 
 Rounds = list[tuple[report.Measured, report.Measured]]
 """The first and the second run of each round."""
@@ -70,29 +79,31 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.bench.ssh_clients", description=__doc__)
     parser.add_argument("--hosts", type=int, default=50, help="(default: 50)")
     parser.add_argument("--rounds", type=int, default=5, help="(default: 5)")
-    parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=["default", "openssh"])
-    parser.add_argument("--before", type=Path, metavar="FOLDER", help="also measure this checkout's default client")
+    parser.add_argument("--clients", nargs="+", choices=list(LOOPS), default=["default", "openssh"])
+    parser.add_argument("--before", type=Path, metavar="FOLDER", help="also measure this checkout's clients")
     options = parser.parse_args(arguments)
     if not is_possible():
         parser.error("the targets need root and mount namespaces (unshare --mount)")
 
     variants = [(f"mesosctl, {client} client", client, CHECKOUT) for client in options.clients]
     if options.before:
-        variants.append((f"mesosctl in {options.before}", "default", options.before))
+        variants += [(f"{options.before}, {client} client", client, options.before) for client in options.clients]
 
     with (
         tempfile.TemporaryDirectory(prefix="bench-", dir="/tmp") as name,
         Targets(Path(name), options.hosts) as targets,
     ):
         folder = Path(name)
-        contenders = [compared_tools.ssh_loop(targets, targets.list, folder, folder)]
+        loops = list(dict.fromkeys(LOOPS[client] for client in options.clients))
+        contenders = [prepare_loop(targets, targets.list, folder, folder) for prepare_loop in loops]
         for number, variant in enumerate(variants):
             contenders.append(prepare_mesosctl(*variant, targets, folder / f"mesosctl-{number}"))
         samples = measure_in_turns(contenders, targets, options.rounds, folder / "log")
 
     print(HEAD)
-    for contender, own_samples in zip(contenders, samples, strict=True):
-        print(format_row(contender.name, own_samples, samples[0]))
+    floors = [*loops, *(LOOPS[client] for _, client, _ in variants)]
+    for contender, own_samples, floor in zip(contenders, samples, floors, strict=True):
+        print(format_row(contender.name, own_samples, samples[loops.index(floor)]))
 
 
 if __name__ == "__main__":
