@@ -341,6 +341,13 @@ class MarathonClient:
     def destroy_group(self, id: str, *, force: bool = False) -> Deployment:
         return self._request_change("DELETE", f"/v2/groups{_quote_id(id)}", None, {"force": force})
 
+    def destroy_many(
+        self, *, apps: Sequence[str] = (), pods: Sequence[str] = (), groups: Sequence[str] = (), force: bool = False
+    ) -> Deployment:
+        """Destroy apps, pods and groups in one deployment. Raises NotFound if an id or the route does not exist."""
+        body = {"apps": list(apps), "pods": list(pods), "groups": list(groups)}
+        return self._request_change("POST", "/v2/removals", body, {"force": force})
+
     def request(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> Any:
         """Send any other request. Return the JSON of the response, or None if the response has no content.
 

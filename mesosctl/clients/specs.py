@@ -7,8 +7,10 @@ half of this module reads and changes definitions of either kind. The functions 
 
 from __future__ import annotations
 
+import posixpath
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
@@ -24,6 +26,8 @@ from mesosctl.shared.marathon_model.own_labels import SUSPENDED
 if TYPE_CHECKING:
     from mesosctl.definitions.files import Definition
 
+MAX_SINGLE_LOOKUPS = 10
+"""The most apps or pods that are fetched with a request each. More than these are picked from one listing."""
 RESTARTED = "MESOSCTL_RESTARTED_AT"
 """The label that mesosctl sets to restart a pod.
 
@@ -176,6 +180,32 @@ def fetch_app_or_pod(marathon: MarathonClient, id: str) -> AppOrPod:
 def fetch_definition(marathon: MarathonClient, id: str) -> Spec:
     """Return the current definition of an app or a pod. Raises NotFound."""
     return fetch_app_or_pod(marathon, id).spec
+
+
+def fetch_definitions(marathon: MarathonClient, ids: Collection[str]) -> dict[str, Spec]:
+    """Return the definitions of these apps and pods by id, with each app's tasks. Unknown ids are left out."""
+    definitions = {}
+    if len(ids) <= MAX_SINGLE_LOOKUPS:
+        for id in ids:
+            with suppress(NotFound):
+                definitions[id] = fetch_definition(marathon, id)
+        return definitions
+
+    definitions = {app.id: app.spec for app in marathon.apps(id=posixpath.commonpath(list(ids)), embed=("tasks",))}
+    definitions |= {pod.id: pod.spec for pod in fetch_pods(marathon, set(ids) - definitions.keys())}
+    return {id: definitions[id] for id in ids if id in definitions}
+
+
+def fetch_pods(marathon: MarathonClient, ids: Collection[str]) -> list[AppOrPod]:
+    """Return those of these pods that exist, with their state."""
+    if len(ids) > MAX_SINGLE_LOOKUPS:
+        return [pod for pod in marathon.pods() if pod.id in ids]
+
+    pods = []
+    for id in ids:
+        with suppress(NotFound):
+            pods.append(marathon.pod(id))
+    return pods
 
 
 def state_of(marathon: MarathonClient, spec: AppOrPod, queue: Sequence[QueueAnswer] = ()) -> AppState:

@@ -28,6 +28,7 @@ from tests.bench import (
     marathon,
     master,
     payload,
+    pruning,
     report,
     ssh_clients,
     state,
@@ -73,8 +74,13 @@ def test_a_target_that_is_not_right_is_found(tmp_path: Path) -> None:
 def test_both_ssh_clients_are_measured_beside_the_loop(capsys: pytest.CaptureFixture[str]) -> None:
     ssh_clients.main(["--hosts", "2", "--rounds", "1"])
     rows = [line.split(" | ") for line in capsys.readouterr().out.splitlines()[2:]]
-    assert [row[0] for row in rows] == ["| ssh loop", "| mesosctl, default client", "| mesosctl, openssh client"]
-    assert rows[0][2] == "1.00 / 1.00"
+    assert [row[0] for row in rows] == [
+        "| ssh loop",
+        "| ssh loop, default key exchange",
+        "| mesosctl, default client",
+        "| mesosctl, openssh client",
+    ]
+    assert rows[0][2] == rows[1][2] == "1.00 / 1.00"
 
 
 def test_a_crowd(tmp_path: Path) -> None:
@@ -120,7 +126,7 @@ def test_an_app_on_one_agent(tmp_path: Path) -> None:
 
 @needs_root
 def test_the_runtime_is_measured_as_it_is_beside_nomad() -> None:
-    figures = beside_nomad.in_namespaces("bundled", beside_nomad.THIS_CHECKOUT, 3, 4)
+    figures = beside_nomad.in_namespaces("bundled", beside_nomad.THIS_CHECKOUT, 3, 4, pause=0)
     assert figures["rolling upgrade of 4 instances, s"] > 0
     rows = beside_nomad.table({"mesosctl": figures, "Nomad": {name: 2 * value for name, value in figures.items()}})
     assert rows.count("| 0.500 |") == len(figures)
@@ -168,6 +174,10 @@ def test_others_are_answered_by_a_busy_server(
     with make(tmp_path) as server:
         found = health.measure(server, 0.0)  # raises where something is not answered
     assert found[f"{server.health}, loaded, longest, ms"] >= found[f"{server.health}, loaded, median, ms"] > 0
+
+
+def test_pruning_is_measured_beside_creating(tmp_path: Path) -> None:
+    assert min(pruning.measure(tmp_path, apps=3, instances=1)) > 0
 
 
 def test_cost_at_a_limit(tmp_path: Path) -> None:

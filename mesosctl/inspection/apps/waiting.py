@@ -10,12 +10,12 @@ import math
 import posixpath
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from mesosctl.clients.answers import DeploymentAnswer
-from mesosctl.clients.errors import NotFound, Unavailable
+from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import APP_STATE_PARTS, Deployment, MarathonClient
+from mesosctl.clients.specs import fetch_pods
 from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.causes.cause import Cause
@@ -124,15 +124,13 @@ def fetch_app_states(
 
     # One request fetches all the apps, by the common prefix of their ids. An id that this request does not find may
     # belong to a pod.
-    workloads = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*APP_STATE_PARTS, "readiness"))
-    for id in set(ids) - {app.id for app in workloads}:
-        with suppress(NotFound):
-            workloads.append(marathon.pod(id))
-            # The deployments are needed only for the state of pods.
-            if deployments is None:
-                deployments = marathon.deployments()
+    apps = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*APP_STATE_PARTS, "readiness"))
+    pods = fetch_pods(marathon, set(ids) - {app.id for app in apps})
+    # The deployments are needed only for the state of pods.
+    if pods and deployments is None:
+        deployments = marathon.deployments()
 
-    by_id = build_states(workloads, marathon.queue(), deployments or ())
+    by_id = build_states([*apps, *pods], marathon.queue(), deployments or ())
     return {id: by_id[id] for id in ids if id in by_id}
 
 

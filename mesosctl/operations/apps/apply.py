@@ -23,13 +23,14 @@ from mesosctl.inspection.apps.diff import list_differences
 from mesosctl.inspection.apps.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
 from mesosctl.inspection.apps.lookup import refuse_empty_groups
 from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.bulk_removal import try_to_destroy_together
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.job_groups import GroupJobs, destroy_group_jobs, find_group_jobs
 from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compare_specs, find_losses
 from mesosctl.operations.apps.release import AppsRelease
 from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, complete_plan, is_below, plan_creation
-from mesosctl.operations.apps.tracking import WaitOptions
+from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.support.frozen import frozen
 
@@ -131,11 +132,18 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         if plan.jobs:
             self._make_jobs_operation().apply(plan.jobs, connection, emit)
         destroy_group_jobs(connection, plan.obsolete_jobs, emit)
-        for change in plan.select_changes(ChangeKind.DESTROY):
-            with suppress(NotFound):
-                deployment = specs.destroy(connection.marathon, change.before, force=self.force)
-                release.tracker.follow([change.id], deployment, f"destroy {change.id}", Reached.DESTROYED)
+        self._prune(plan.select_changes(ChangeKind.DESTROY), release.tracker)
         return release.tracker.conclude()
+
+    def _prune(self, changes: Sequence[SpecChange], tracker: DeploymentTracker) -> None:
+        """Destroy the obsolete apps and pods that still exist, and wait until they are gone."""
+        if len(changes) > 1 and try_to_destroy_together(tracker, changes, force=self.force):
+            return
+
+        for change in changes:
+            with suppress(NotFound):
+                deployment = specs.destroy(tracker.connection.marathon, change.before, force=self.force)
+                tracker.follow([change.id], deployment, f"destroy {change.id}", Reached.DESTROYED)
 
     def _plan_pruning(self, plan: ApplyPlan, connection: ClusterConnection) -> ApplyPlan:
         """Return the plan with the obsolete jobs, the data that pruning loses, and the question for the user."""
@@ -147,7 +155,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
         app_ids = [change.id for change in plan.select_changes(ChangeKind.DESTROY)]
         if app_ids:
-            pruned_specs = [specs.fetch_definition(connection.marathon, id) for id in app_ids]
+            pruned_specs = specs.fetch_definitions(connection.marathon, app_ids).values()
             plan = replace(plan, losses=find_losses(connection, pruned_specs))
         if names := [*app_ids, *(f"the job {job.id}" for job in jobs.removals)]:
             plan = replace(plan, pending=True, question=f"Apply this, and destroy {', '.join(names)}?")

@@ -13,6 +13,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import are_locked_only_by_first_start
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod, refuse_empty_groups
 from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.bulk_removal import try_to_destroy_together
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.job_groups import GroupJobs, destroy_group_jobs, find_group_jobs
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, find_losses
@@ -63,7 +64,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         ids = tuple(dict.fromkeys(map(absolute, self.names)))
         groups = ids if self.are_groups else ()
         jobs = find_group_jobs(connection, groups, destroys=self.with_jobs)
-        targets = tuple(target for id in ids if (target := self._fetch_target(connection, id, jobs)))
+        targets = self._fetch_targets(connection, ids, jobs)
         specs_to_destroy = {spec["id"]: spec for target in targets for spec in target.contents}
         target_ids = tuple(target.id for target in targets)
         names = [*(specs_to_destroy or target_ids), *(f"the job {job.id}" for job in jobs.removals)]
@@ -91,12 +92,18 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         return add_verdict(plan, connection, Change(removals=target_ids, force=force), command="app destroy")
 
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
-        """Destroy the targets one after another, and follow each deployment."""
+        """Destroy the targets and follow their deployment. Some Marathons need a deployment for each target."""
         # The jobs go first, so that no run starts without the apps that it needs.
         destroy_group_jobs(connection, plan.jobs, emit)
 
         marathon, tracker = connection.marathon, DeploymentTracker(connection, emit, self.options)
         ids_to_destroy = [change.id for change in plan.changes]
+        if len(plan.targets) > 1:
+            groups = [target.id for target in plan.targets] if self.are_groups else []
+            force = self.force or are_locked_only_by_first_start(marathon, ids_to_destroy, among=ids_to_destroy)
+            if try_to_destroy_together(tracker, plan.changes, groups, force=force):
+                return tracker.conclude()
+
         for target in plan.targets:
             ids = [spec["id"] for spec in target.contents]
             force = self.force or are_locked_only_by_first_start(marathon, ids, among=ids_to_destroy)
@@ -107,14 +114,24 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             tracker.follow(ids, deployment, f"destroy {target.id}", Reached.DESTROYED)
         return tracker.conclude()
 
-    def _fetch_target(self, connection: ClusterConnection, id: str, jobs: GroupJobs) -> DestroyTarget | None:
-        """Return the app, pod or group `id` with its definitions, or None for a group that has only jobs to destroy.
+    def _fetch_targets(
+        self, connection: ClusterConnection, ids: Sequence[str], jobs: GroupJobs
+    ) -> tuple[DestroyTarget, ...]:
+        """Return the apps, pods or groups with these ids. Raises NotFound."""
+        if self.are_groups:
+            return tuple(target for id in ids if (target := self._fetch_group(connection, id, jobs)))
+
+        definitions = specs.fetch_definitions(connection.marathon, ids)
+        # For an unknown id, `find_app_or_pod` raises an error that suggests similar ids.
+        return tuple(
+            DestroyTarget(id=id, contents=(definitions.get(id) or find_app_or_pod(connection, id).spec,)) for id in ids
+        )
+
+    def _fetch_group(self, connection: ClusterConnection, id: str, jobs: GroupJobs) -> DestroyTarget | None:
+        """Return the group `id` with its definitions, or None for a group that has only jobs to destroy.
 
         Marathon does not know a group that has only jobs, for example because an earlier command has left them.
         """
-        if not self.are_groups:
-            return DestroyTarget(id=id, contents=(find_app_or_pod(connection, id).spec,))
-
         try:
             members = specs.list_group_members(connection.marathon.group(id))
         except NotFound as error:

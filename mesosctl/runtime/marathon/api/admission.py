@@ -105,8 +105,11 @@ class TreeAdmission:
         self._force = read_query_flag(request, "force") if force is None else force
         self._startup_check = read_startup_check(request)
 
-    async def deploy(self, *edits: Edit) -> AcceptedChange:
-        """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any."""
+    async def deploy(self, *edits: Edit, on_commit: Callable[[], None] = lambda: None) -> AcceptedChange:
+        """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any.
+
+        `on_commit` is called as soon as the change is made, before it is stored.
+        """
         async with self._lock_changes():
             draft, planned, checks = await self._prepare_change(edits)
             for check in checks:
@@ -117,6 +120,7 @@ class TreeAdmission:
 
         # Write the audit log's line now, because the change is made even if the client does not wait for the answer.
         log_now(self._request)
+        on_commit()
         await self._context.writer.flush()
         return AcceptedChange(deployment, draft.written)
 

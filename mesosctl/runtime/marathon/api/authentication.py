@@ -66,6 +66,11 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
     return authenticate
 
 
+def get_client_address(request: web.Request) -> str:
+    """Return the address of the original client, even if another Marathon has forwarded the request."""
+    return get_signed_client_address(request).rpartition(" ")[0]
+
+
 def get_signed_client_address(request: web.Request) -> str:
     """Return the value to send in `X-Marathon-Client` when this request is forwarded to the leader."""
     return str(request.get(_SIGNED_ADDRESS, ""))

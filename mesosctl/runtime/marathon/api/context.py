@@ -19,6 +19,7 @@ from aiohttp import web
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.answers import body_response, long_response, pause_garbage_collection
+from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.http.long_bodies import Parts
 from mesosctl.runtime.http.pieces import SharedResponses, json_parts
@@ -85,6 +86,7 @@ class Context:
     """The number of changes that are being computed, or are waiting for the lock."""
     shared: SharedResponses = field(default_factory=SharedResponses)
     """Lets concurrent identical requests share the work of building a long response."""
+    audit: AuditLog = field(default_factory=lambda: AuditLog("marathon"))
 
     @property
     def marathon(self) -> Marathon:

@@ -119,6 +119,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "POST /v0/scheduled-jobs": DEPLOY,
     "PUT /v0/scheduled-jobs/{job}": DEPLOY,
     "GET /v1/queue": READ,
+    "POST /v2/removals": DEPLOY,
     "POST /v2/verdict": DEPLOY,
     "GET /v2/diagnoses": READ,
     "GET /v2/history": READ,

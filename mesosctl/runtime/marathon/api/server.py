@@ -10,7 +10,6 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.browsers import BrowserCheck
 from mesosctl.runtime.http.routing import TolerantPaths, routing_table_route
 from mesosctl.runtime.http.server import limit_length
@@ -37,6 +36,7 @@ from mesosctl.runtime.marathon.api.pods import Pods
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.marathon.api.queue import Queue
 from mesosctl.runtime.marathon.api.redaction import redact_answers
+from mesosctl.runtime.marathon.api.removals import RemovalRoutes
 from mesosctl.runtime.marathon.api.residents import ResidentRoutes
 from mesosctl.runtime.marathon.api.rights import authorize
 from mesosctl.runtime.marathon.api.secrets import SecretRoutes
@@ -51,6 +51,7 @@ _HANDLER_CLASSES = (
     Pods,
     Groups,
     Jobs,
+    RemovalRoutes,
     VerdictRoutes,
     Tasks,
     ResidentRoutes,
@@ -81,7 +82,7 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
     before_authentication = [
         cors.middleware(),
         context.traffic.middleware(),
-        AuditLog("marathon").middleware(),
+        context.audit.middleware(),
         convert_errors_to_json,
         cross_site_check.middleware(),
     ]
