@@ -26,10 +26,18 @@ from mesosctl.transport.openssh.relay import Relay
 from mesosctl.transport.sockets import APPROVAL_SECONDS, BufferedSocket
 from mesosctl.transport.trust.host_keys import HostKey
 
-POLL_SECONDS = 0.01
+MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.01, 0.1
 PROMPT_FRAME = re.compile(rb"\0([^\0]*)\0([^\0]*)\0")
 """Matches what the askpass program writes: the kind of a prompt, and its text. `ssh` escapes NUL in a banner."""
 PASSPHRASE_PROMPT = re.compile(r"Enter passphrase for key '(.*)': ")
+
+
+def choose_poll_interval(waited: float) -> float:
+    """Return the seconds until the next look for the control socket, for a login that has taken `waited` seconds.
+
+    Logins are slow when many of them compete for the CPU, and frequent polls would slow them further.
+    """
+    return min(max(waited / 10, MIN_POLL_SECONDS), MAX_POLL_SECONDS)
 
 
 class OpenSshLogin:
@@ -49,21 +57,21 @@ class OpenSshLogin:
         """Log in, and return how. Raises TransportError, and the exceptions of the host key check and the socket."""
         attempt, process = self._attempt, self.process
         process.start(build_command(attempt, process.folder), self.relay.ssh_end)
-        process.prompt_socket.settimeout(POLL_SECONDS)
 
         # The relay limits the time of the handshake. After that, `ssh` may be waiting for a touch or an approval.
-        deadline = time.monotonic() + APPROVAL_SECONDS
+        waiting_since = time.monotonic()
         while not (process.folder / CONTROL_SOCKET).exists():
             if self.relay.error or attempt.answers.is_interrupted() or not process.is_running:
                 raise self._explain_failure(has_given_up=False)
-            if time.monotonic() > deadline:
+            waited = time.monotonic() - waiting_since
+            if waited > APPROVAL_SECONDS:
                 raise TimeoutError("timeout")
 
-            prompt = self._wait_for_prompt()
+            prompt = self._wait_for_prompt(choose_poll_interval(waited))
             self._read_log()
             if prompt is not None:
                 self._reply_to(*prompt)
-                deadline = time.monotonic() + APPROVAL_SECONDS
+                waiting_since = time.monotonic()
 
         self._read_log()
         if attempt.keyring.requires_key(attempt.endpoint) and PUBLIC_KEY not in self._log.completed_methods:
@@ -76,18 +84,19 @@ class OpenSshLogin:
         self._attempt.check_host_key(key)
         (self.process.folder / KNOWN_HOSTS).write_text(f"{get_host_key_alias(self._attempt.endpoint)} {key.text}\n")
 
-    def _wait_for_prompt(self) -> tuple[str, str] | None:
-        """Wait a moment, and return the kind and the text of a prompt if one has arrived."""
+    def _wait_for_prompt(self, seconds: float) -> tuple[str, str] | None:
+        """Wait up to `seconds`, and return the kind and the text of a prompt if one has arrived."""
         if not PROMPT_FRAME.search(self._error_output):
-            self._read_error_output()
+            self._read_error_output(seconds)
         match = PROMPT_FRAME.search(self._error_output)
         if not match:
             return None
         self._error_output = self._error_output[: match.start()] + self._error_output[match.end() :]
         return match[1].decode(errors="replace"), match[2].decode(errors="replace")
 
-    def _read_error_output(self) -> None:
+    def _read_error_output(self, seconds: float) -> None:
         with suppress(OSError):
+            self.process.prompt_socket.settimeout(seconds)
             self._error_output += self.process.prompt_socket.recv(65536)
 
     def _read_log(self) -> None:
@@ -180,7 +189,7 @@ class OpenSshLogin:
         """Return the exception for a failed login. `has_given_up` is true if mesosctl has no answer to a prompt."""
         attempt, history, log = self._attempt, self._attempt.history, self._log
         self._read_log()
-        self._read_error_output()
+        self._read_error_output(MIN_POLL_SECONDS)
         error_output = self._error_output.decode(errors="replace").strip()
         if self.relay.error:
             return self.relay.error

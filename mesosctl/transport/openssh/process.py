@@ -26,8 +26,11 @@ IFS= read -r answer <&2 || kill "$PPID"
 printf '%s\n' "$answer"
 """
 """The askpass program. Without an answer it ends `ssh`, which would otherwise send an empty answer to the server."""
-RUN_AND_CLEAN_UP = 'folder=$1; shift; "$@"; exec <&2 >&2; { read -r nothing <&2; rm -rf "$folder"; } &'
-"""A script that runs `ssh`, and removes the connection's folder even if mesosctl is killed.
+RUN_AND_CLEAN_UP = (
+    'folder=$1; printf %s "$2" >"$SSH_ASKPASS"; shift 2; "$@"; '
+    'exec <&2 >&2; { read -r nothing <&2; rm -rf "$folder"; } &'
+)
+"""A script that writes the askpass program, runs `ssh`, and removes the connection's folder even if mesosctl is killed.
 
 It waits until mesosctl has closed the socket for prompts, because mesosctl reads the log after `ssh` has exited.
 """
@@ -53,13 +56,13 @@ class OpenSshProcess:
         """Run `ssh` with `connection` as its standard input and output, and close our copy of that. Raises OSError."""
         askpass = self.folder / "askpass"
         with connection, self._ssh_errors:
-            # Another process writes the script. A thread that forks meanwhile would inherit our own descriptor of the
-            # file, and Linux refuses to execute a file that is open for writing.
-            subprocess.run(["sh", "-c", 'printf %s "$1" >"$0" && chmod 700 "$0"', askpass, ASKPASS_SCRIPT], check=False)
+            # The shell fills the file. A thread that forks meanwhile would inherit our own descriptor of it, and Linux
+            # refuses to execute a file that is open for writing.
+            os.close(os.open(askpass, os.O_CREAT | os.O_RDONLY, 0o700))
             # OpenSSH before 8.4 uses the askpass program only if DISPLAY is set.
             environment = {"DISPLAY": "none", **os.environ, "SSH_ASKPASS": str(askpass), "SSH_ASKPASS_REQUIRE": "force"}
             self._process = subprocess.Popen(
-                ["sh", "-c", RUN_AND_CLEAN_UP, "sh", str(self.folder), *command],
+                ["sh", "-c", RUN_AND_CLEAN_UP, "sh", str(self.folder), ASKPASS_SCRIPT, *command],
                 stdin=connection.fileno(),
                 stdout=connection.fileno(),
                 stderr=self._ssh_errors.fileno(),
