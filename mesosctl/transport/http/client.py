@@ -234,10 +234,11 @@ class HttpClient:
             self._connection = connection
 
         self._connection.request(method, target, data, {**self._authorization, **headers})
-        answer = self._connection.getresponse()
-        # The Date header shows how far the server's clock differs from this machine's.
-        server_time.record_date_header(self._host, answer.getheader("Date"))
-        body = answer.read()
+        # Left open, the response would be closed by its finalizer, which silently swallows a Ctrl-C.
+        with self._connection.getresponse() as answer:
+            # The Date header shows how far the server's clock differs from this machine's.
+            server_time.record_date_header(self._host, answer.getheader("Date"))
+            body = answer.read()
         if answer.will_close:
             self.close()
         return HttpAnswer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, body)
