@@ -17,8 +17,8 @@ from mesosctl.transport.sessions.session import ConnectionLost
 from mesosctl.transport.sockets import BufferedSocket, Tunnel
 from mesosctl.transport.trust.host_keys import HostKey
 
-EMPTY_SSH_CONFIG = SSHConfig()
-"""Given to Fabric in place of ~/.ssh/config. `Endpoints` has already applied the real configuration."""
+FABRIC_CONFIG = fabric.Config(lazy=True, ssh_config=SSHConfig())
+"""The settings of all connections. They leave out ~/.ssh/config, which `Endpoints` has already applied."""
 
 
 class FabricConnection(fabric.Connection):  # type: ignore[misc]
@@ -64,7 +64,7 @@ class ParamikoConnection:
             port=endpoint.port,
             # With None, Fabric would look for a bastion in its own configuration, and accept any host key from it.
             gateway=False,
-            config=fabric.Config(lazy=True, ssh_config=EMPTY_SSH_CONFIG),
+            config=FABRIC_CONFIG,
             connect_kwargs={"sock": wire, "transport_factory": lambda *_, **__: self._protocol, "auth_strategy": login},
         )
         self._fabric.client.set_missing_host_key_policy(CallbackHostKeyPolicy(attempt.check_host_key))

@@ -1,8 +1,8 @@
 """Adapts Paramiko's transport for many short sessions at once (`SshProtocol`).
 
 This package relies on private parts of Paramiko, so pyproject.toml limits Paramiko's version. Those parts are
-`_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex` and `_parse_kex_init` in `algorithms`; the methods
-of `AuthHandler` in `auth`; and the agent's `_send_message` in `keyring`.
+`_send_user_message`, `_log` and `_parse_debug` here; `_kex_info`, `_preferred_kex` and `_parse_kex_init` in
+`algorithms`; the methods of `AuthHandler` in `auth`; and the agent's `_send_message` in `keyring`.
 """
 
 from __future__ import annotations
@@ -97,6 +97,9 @@ class SshProtocol(NegotiatingTransport):
         """
         if str(msg).startswith("Disconnect ("):
             self.disconnect_reason = str(msg).partition("): ")[2]
+
+    def _parse_debug(self, message: Message) -> None:
+        """Ignore a debugging message from the server, which Paramiko would escape byte by byte for its log."""
 
     def open_channel(self, *args: Any, **options: Any) -> Channel:
         channel: Any = super().open_channel(*args, **options)
