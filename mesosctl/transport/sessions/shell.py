@@ -28,6 +28,13 @@ PROGRAM_LOOP_COMMAND = 'while read -r marker; do sh -s || exit; echo "$marker"; 
 For each program, the loop reads a marker line from its input, and then runs the program with `sh -s`. If the program
 succeeds, the loop prints the marker. Otherwise the loop exits.
 """
+READ_AT_ONCE = 'if command -v shopt >/dev/null && _whole_text=$(head -c {size}); then eval "$_whole_text"; exit; fi\n'
+"""A line that makes bash read the program after it in one piece. Other shells lack `shopt`, and skip the line.
+
+Where `sh` is bash, as on Red Hat systems, it would otherwise make a system call for each byte of the program.
+"""
+LONG_PROGRAM_BYTES = 4096
+"""The size from which `READ_AT_ONCE` saves more than its process costs."""
 START_TIMEOUT_SECONDS = 10.0
 """The seconds to wait for a program to start, before the session's input is closed.
 
@@ -42,6 +49,15 @@ def ends_with_exit(program: str) -> bool:
     Such a program needs no end of input to stop, so the session's input can stay open for the next program.
     """
     return program.endswith("; exit\n")
+
+
+def encode_program(program: str) -> bytes:
+    """Return the input with which `sh -s` runs a program."""
+    text = program.encode()
+    # A program that does not end with `exit` may read a part of its own text as input.
+    if len(text) < LONG_PROGRAM_BYTES or not ends_with_exit(program):
+        return text
+    return READ_AT_ONCE.format(size=len(text)).encode() + text
 
 
 class ProgramRun:
@@ -89,7 +105,7 @@ class ProgramRun:
     def _run_in(self, session: CommandSession) -> int:
         reuses_session = ends_with_exit(self._program)
         marker = f"{self._marker}\n" if reuses_session else ""
-        session.send(f"{marker}{self._greeting.command}\n{self._program}".encode())
+        session.send(f"{marker}{self._greeting.command}\n".encode() + encode_program(self._program))
 
         if reuses_session and self._wait_for_start(session):
             while not self._is_done and session.wait():
