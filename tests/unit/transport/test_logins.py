@@ -4,6 +4,7 @@ The fixture `cli` also counts the logins of every command that a test runs on fa
 """
 
 import ast
+import re
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -22,6 +23,8 @@ OWN_LOGINS = {
     ("operations/access/operator_key.py", "TransportWithoutClusterKey"): "proves that other credentials work",
     ("engine/login_proof.py", "connect_anew"): "proves that sshd has survived an upgrade of packages",
 }
+POSSIBLE_LOGIN = re.compile(r"(Transport(?!Error\()\w*|connect_anew|LoginPool)\(")
+"""Selects the files that are worth parsing."""
 
 
 def test_no_code_logs_in_past_the_pool():
@@ -29,7 +32,11 @@ def test_no_code_logs_in_past_the_pool():
     calls = set()
     for path in PACKAGE.rglob("*.py"):
         name, text = path.relative_to(PACKAGE).as_posix(), path.read_text()
-        if name.startswith(("transport/", "runtime/")) or "mesosctl.transport" not in text:
+        if (
+            name.startswith(("transport/", "runtime/"))
+            or "mesosctl.transport" not in text
+            or not POSSIBLE_LOGIN.search(text)
+        ):
             continue
         for node in ast.walk(ast.parse(text)):
             called = ast.unparse(node.func).rpartition(".")[2] if isinstance(node, ast.Call) else ""

@@ -138,10 +138,10 @@ def test_no_other_code_connects_to_a_cluster() -> None:
     """If this fails, get the client from `ClusterApis`, or its socket from `Routes.dial`."""
     calls = set()
     for path in PACKAGE.rglob("*.py"):
-        name = path.relative_to(PACKAGE).as_posix()
-        if name.startswith(OUTSIDE_THE_RULE):
+        name, text = path.relative_to(PACKAGE).as_posix(), path.read_text()
+        if name.startswith(OUTSIDE_THE_RULE) or not any(f"{function}(" in text for function in CONNECTING):
             continue
-        for node in ast.walk(ast.parse(path.read_text())):
+        for node in ast.walk(ast.parse(text)):
             if isinstance(node, ast.Call) and (called := ast.unparse(node.func).rpartition(".")[2]) in CONNECTING:
                 calls.add((name, called))
     assert calls == MAY_CONNECT.keys()
