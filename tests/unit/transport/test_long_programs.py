@@ -45,7 +45,6 @@ def test_a_program_that_is_cut_off_does_nothing(environment: dict[str, str]) -> 
     assert (status != 0, output) == (True, "")
 
 
-@pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="needs Linux's counts of system calls")
 @pytest.mark.parametrize("environment", ["bash"], indirect=True)
 def test_bash_does_not_read_byte_by_byte(environment: dict[str, str]) -> None:
     _, output = run_in_loop(encode_program(f"{PADDING}cat /proc/$$/io; exit\n"), environment)
