@@ -13,6 +13,7 @@ import re
 import secrets
 import shlex
 import sys
+import threading
 import time
 
 from mesosctl.engine import deep_facts
@@ -77,6 +78,8 @@ that script.
 """
 _FINAL_SCRIPTS = ("identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
+_BUILDING = threading.Lock()
+"""All hosts' threads begin at once. Without this lock, each would read and prepare the scripts that they all share."""
 
 
 def gather(
@@ -106,18 +109,11 @@ def gather(
     be locked, or if the program's output is incomplete.
     """
     nonce = secrets.token_hex(8)
+    with _BUILDING:
+        program = _build_facts_program(cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites)
+
     reader = FactsReader(nonce, on_lock_wait)
-    execute(
-        _build_facts_program(
-            cluster,
-            host,
-            nonce=nonce,
-            lock=lock,
-            deep=deep,
-            prerequisites=prerequisites,
-        ),
-        reader.add_line,
-    )
+    execute(program, reader.add_line)
     if reader.lock_failure:
         raise make_lock_error(host.name, reader.lock_failure, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
