@@ -7,7 +7,9 @@ LAB := demo
 # The distribution's Python, if it will do: hosts run that one, and it is a quarter faster than a plain build from source.
 PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null && echo /usr/bin/python3 || echo python3)
 # Python compiles what it imports. pip would compile everything, which takes a third of its time.
-INSTALL := $(BIN)/pip install --quiet --no-compile --editable
+# The second --quiet hides the notices of setuptools about editable installations.
+INSTALL := $(BIN)/pip install --quiet --quiet --no-compile --editable
+MAKE_VENV := -m tests.helpers.tiers.make_venv
 PYTEST := $(BIN)/pytest --durations=15
 # Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
 UNIT_TESTS := PYTHONHASHSEED=0 $(PYTEST) tests/unit
@@ -24,7 +26,7 @@ FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 # With it, every pytest worker would compile the tests again, and every command of an earlier release its modules.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo demo-down test unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
+.PHONY: demo demo-down test app-and-unit unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
 .PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos docs clean
 
 ifneq ($(HOSTS_NEED),)
@@ -52,18 +54,25 @@ demo-down: $(VENV)/.dev
 	$(BIN)/python -m tests.helpers.tiers.demo down $(LAB)
 endif
 
-# It needs neither root, system packages, Docker nor the history. mypy uses one core, so it runs beside the unit tests.
+# It needs neither root, system packages, Docker nor the history. mypy uses one core, so it runs beside the tests.
 test: lint-style  ## The same for everybody: ruff, mypy, the unit tests, and one app on the real runtime
-	@$(MAKE) --no-print-directory --jobs=2 lint-types unit
-	$(BIN)/pytest --quiet --junitxml $(REPORTS)/app.xml $(ONE_APP)
+	@$(MAKE) --no-print-directory --jobs=2 lint-types app-and-unit
 	@$(LEFT_OUT) $(REPORTS)/unit.xml $(REPORTS)/app.xml
 	@echo "make test has passed. The other tiers are described in CONTRIBUTING.md:"
 	@echo "  make test-programs   real programs on this machine; as root also the README's cluster"
 	@echo "  make test-hosts      what can lose data or quorum, on local hosts; needs root"
 	@echo "  make test-slow       long scenarios, other systems and versions; needs root"
 
+# The app comes first, because it leaves a core idle, which mypy can use.
+app-and-unit: $(VENV)/.dev
+	$(BIN)/pytest --quiet --assert=plain --junitxml $(REPORTS)/app.xml $(ONE_APP)
+	@$(MAKE) --no-print-directory unit
+
+# Every worker would spend more than half of its start on rewriting assertions, which serves only to explain a failure.
+# So a failed test is run again for that explanation. The target fails whatever the second result is.
 unit: $(VENV)/.dev  ## The unit tests that need nothing of the machine
-	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --junitxml $(REPORTS)/unit.xml
+	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --assert=plain --junitxml $(REPORTS)/unit.xml || \
+		{ $(UNIT_TESTS) --quiet -m 'not needs and not slow' --last-failed --last-failed-no-failures=none; exit 1; }
 
 unit-newest: newest  ## The same on the newest Python
 	PYTHONHASHSEED=0 $(NEWEST)/bin/pytest --quiet tests/unit -n $(or $(WORKERS),auto) -m 'not needs and not slow' \
@@ -158,8 +167,7 @@ docs: $(VENV)/docs/.ready  ## The manual as a site with navigation and search, i
 	@echo "Open build/site/index.html in a browser."
 
 $(VENV)/docs/.ready: pyproject.toml
-	$(PYTHON) -m venv $(VENV)/docs
-	$(VENV)/docs/bin/pip install --quiet --no-compile 'pip>=25.1'
+	$(PYTHON) $(MAKE_VENV) $(VENV)/docs
 	$(VENV)/docs/bin/pip install --quiet --no-compile --group docs
 	touch $@
 
@@ -182,11 +190,13 @@ $(VENV)/.ready: $(VENV)/.dev
 	$(INSTALL) '.[test]'
 	touch $@
 
+# pip uses one core. Another one meanwhile compiles the modules, which each pytest worker would otherwise do.
 $(VENV)/.dev: pyproject.toml
 	@command -v $(PYTHON) >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
-	$(PYTHON) -m venv $(VENV) || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
-	$(INSTALL) '.[dev]'
+	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
+	$(PYTHON) $(MAKE_VENV) $(VENV)
+	$(BIN)/python -m compileall -qq mesosctl tests/helpers tests/unit & $(INSTALL) '.[dev]' && wait
 	touch $@
 
 clean:
