@@ -10,6 +10,7 @@ import pytest
 from cryptography.hazmat.primitives.serialization import PrivateFormat, pkcs12
 
 from mesosctl.operations.backup import sealed
+from tests.helpers.recordings import backup_keys, recorded
 from tests.unit.cli.command_line import cli, document
 
 __all__ = ["cli", "document"]  # fixtures
@@ -75,7 +76,8 @@ def no_waiting_for_the_disk():
 @pytest.fixture(autouse=True, scope="package")
 def each_passphrase_is_stretched_once():
     """That takes half a second, and tests open the same backup many times."""
-    derive, derived = sealed._derive_keys, {}
+    derive = sealed._derive_keys
+    derived = {(recorded.PASSPHRASE, salt, backup_keys.COST): keys for salt, keys in backup_keys.read_keys().items()}
 
     def remembered(passphrase, salt):
         inputs = (passphrase.reveal(), salt, sealed.SCRYPT_COST)

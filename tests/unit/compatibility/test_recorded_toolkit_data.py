@@ -21,12 +21,13 @@ from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import contents, control_machine, sealed, trees
+from mesosctl.operations.backup.sealed import _derive_keys
 from mesosctl.operations.parts import key_files as keys
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import Block, Command, File, Resource, SettingLine
 from mesosctl.security import vault
 from mesosctl.tasks.common import former_version
-from tests.helpers.recordings import recorded
+from tests.helpers.recordings import backup_keys, recorded
 
 PASSPHRASE = Secret("test", recorded.PASSPHRASE)
 BUNDLES = [(release, format) for format in (1, 2) for release in recorded.releases(f"bundle-{format}.tar.gz")]
@@ -56,6 +57,12 @@ def test_a_bundle_opens_with_all_its_members(release: str, format: int, tmp_path
     for name in (f"{system.folder}/{system.index}", bundle.manifest.runtimes[0].file, bundle.manifest.images[0].file):
         with bundle.open(name) as member:
             assert member.read().decode() == name
+
+
+def test_a_passphrase_still_gives_the_recorded_keys() -> None:
+    """The other tests look these keys up. This module has imported the real function before it was replaced."""
+    salt, recorded_keys = min(backup_keys.read_keys().items())
+    assert _derive_keys(PASSPHRASE, salt) == recorded_keys
 
 
 @pytest.mark.parametrize("name", ["cluster.backup", "state.export"])
