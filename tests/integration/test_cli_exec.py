@@ -19,7 +19,7 @@ from tests.integration.laptop import Laptop, laptop
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.secured_marathon import secured_marathon
 from tests.integration.secured_site import SECRET
-from tests.unit.cli.command_line import run
+from tests.unit.cli.command_line import run_in_new_process as run
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="switching users and Docker need root")
 both_kinds = pytest.mark.parametrize("id", ["shop/web", "shop/image"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import subprocess
@@ -31,7 +32,24 @@ HEAVY = {"paramiko", "fabric", "rich", "jinja2", "cryptography", "msgspec"}
 
 
 def run(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    """`mesosctl ARGUMENTS`, with no terminal."""
+    """Run `mesosctl ARGUMENTS` in this process, with no terminal. A new one would spend a second on imports."""
+    stdout, stderr = io.BytesIO(), io.BytesIO()
+    with pytest.MonkeyPatch.context() as patch, open(os.devnull) as stdin:
+        for name, value in environment.items():
+            patch.setenv(name, value)
+        patch.setattr(sys, "stdin", stdin)
+        patch.setattr(sys, "stdout", io.TextIOWrapper(stdout, encoding="utf-8", write_through=True))
+        patch.setattr(sys, "stderr", io.TextIOWrapper(stderr, encoding="utf-8", write_through=True))
+
+        with pytest.raises(SystemExit) as ended:
+            main(arguments)
+        printed = stdout.getvalue().decode(), stderr.getvalue().decode()
+
+    return subprocess.CompletedProcess(arguments, ended.value.code, *printed)
+
+
+def run_in_new_process(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
+    """Run `mesosctl ARGUMENTS` as a program, with no terminal."""
     return subprocess.run(
         [sys.executable, "-m", "mesosctl", *arguments],
         capture_output=True,

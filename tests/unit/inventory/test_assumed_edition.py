@@ -8,7 +8,7 @@ import pytest
 from mesosctl.inventory.editions import LATEST, assume_first_bootstrap
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
-from tests.helpers import forked
+from tests.unit.cli import command_line
 
 UNNAMED = "masters: [192.0.2.1]\nagents: [192.0.2.2]\n"
 LISTS = f"name: shop\n{UNNAMED}"
@@ -16,10 +16,12 @@ NOTE = f"this shows edition 1 of the defaults, but `bootstrap` gives a new clust
 
 
 @pytest.fixture
-def run(tmp_path):
+def run(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
     def run(inventory, *arguments):
         (tmp_path / "inventory.yaml").write_text(inventory)
-        done = forked.mesosctl(arguments, tmp_path, {"HOME": str(tmp_path)})
+        done = command_line.run(*arguments, HOME=str(tmp_path), MESOSCTL_STATE=str(tmp_path / "state"))
         assert done.returncode == 0, done.stderr
         return done
 

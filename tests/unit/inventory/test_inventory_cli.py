@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
-import sys
 from pathlib import Path
 
 import click
@@ -17,6 +15,7 @@ from mesosctl.cli import COMMANDS
 from mesosctl.cli.common import inventory_only_option, inventory_option
 from mesosctl.cli.setup import inventory as commands
 from mesosctl.errors import ExitCode
+from tests.unit.cli.command_line import run as mesosctl
 
 EXAMPLE = Path(__file__).parents[3] / "inventory.example.yaml"
 GOOD = "name: demo\nhosts:\n  n1: {address: 192.0.2.1, roles: [master, agent]}\n"
@@ -27,16 +26,6 @@ def _folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
     monkeypatch.delenv("MESOSCTL_INVENTORY", raising=False)
-
-
-def mesosctl(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "mesosctl", *arguments],
-        capture_output=True,
-        text=True,
-        env={**os.environ, **environment},
-        check=False,
-    )
 
 
 def test_help_lines_are_those_of_the_commands() -> None:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import errno
 import json
 import os
-import subprocess
-import sys
 from pathlib import Path
 
 import msgspec
@@ -17,6 +15,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, previous, sealed
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, Znode
+from tests.unit.cli.command_line import run
 
 PASSPHRASE = Secret("test", "correct horse")
 CONTENTS = Contents(
@@ -170,12 +169,7 @@ def test_no_other_file_is_overwritten(tmp_path: Path) -> None:
         "name: c1\nhosts: {m1: {address: 192.0.2.1, roles: [zookeeper, master, agent], zookeeper_id: 1}}\n"
     )
     command = ["state", "export", str(inventory), "-i", str(inventory), "--passphrase", "env:PASSPHRASE", "--yes"]
-    done = subprocess.run(
-        [sys.executable, "-m", "mesosctl", *command],
-        capture_output=True,
-        text=True,
-        env={**os.environ, "PASSPHRASE": "correct horse"},
-    )
+    done = run(*command, PASSPHRASE="correct horse")
     assert (done.returncode, done.stdout) == (4, "")
     assert "exists and is not a backup" in done.stderr
     assert inventory.read_text().startswith("name: c1")
