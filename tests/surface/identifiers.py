@@ -12,6 +12,7 @@ from pathlib import Path
 import mesosctl
 from mesosctl.problems.catalogue import DECLARATIONS
 from mesosctl.problems.ids import IdKind
+from tests.helpers.repository.toolkit_source import list_nodes, parse_file
 
 KINDS = {IdKind.PREFLIGHT: "check", IdKind.REFUSAL: "refusal", IdKind.MISTAKE: "refusal"}
 """How the record names the kinds of declared ids. All others are causes."""
@@ -32,11 +33,11 @@ def identifiers() -> Iterator[str]:
     root = Path(mesosctl.__file__).parent
     for path in sorted(root.rglob("*.py")):
         if path.relative_to(root).parts[0] != "runtime":
-            yield from defined_in(path.read_text())
+            yield from defined_in(parse_file(path))
 
 
-def defined_in(source: str) -> Iterator[str]:
-    for node in ast.walk(ast.parse(source)):
+def defined_in(tree: ast.Module) -> Iterator[str]:
+    for node in list_nodes(tree):
         match node:
             case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name), args=args, keywords=keywords):
                 for value in args[:1] or [each.value for each in keywords if each.arg in ("id", "name", "cause")]:

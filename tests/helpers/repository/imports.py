@@ -3,6 +3,8 @@
 import ast
 from functools import cache
 
+from tests.helpers.repository.toolkit_source import parse_file
+
 
 def statements(body):
     """All statements, at any depth. `ast.walk` would also visit every expression, which takes much longer."""
@@ -16,7 +18,7 @@ def statements(body):
 def imports_of(path):
     """The full name of everything that a file imports, also inside functions and for types alone."""
     names = []
-    for node in statements(ast.parse(path.read_text()).body):
+    for node in statements(parse_file(path).body):
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
@@ -31,10 +33,8 @@ SHARED = {"shared"}
 
 def modules_imported(path):
     """The modules that a file imports when it runs, also inside functions."""
-    tree = ast.parse(path.read_text())
-    tree.body = [
-        node for node in tree.body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))
-    ]
-    for node in ast.walk(tree):
+    body = parse_file(path).body
+    executed = [node for node in body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))]
+    for node in statements(executed):
         if isinstance(node, ast.ImportFrom) and node.module:
             yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))

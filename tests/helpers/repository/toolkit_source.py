@@ -6,14 +6,25 @@ from pathlib import Path
 
 import mesosctl
 
+HOME = Path(mesosctl.__file__).parent
+
+
+@cache
+def parse_file(path: Path) -> ast.Module:
+    """Return a file's syntax tree. Tests share it, so they must not change it."""
+    return ast.parse(path.read_text())
+
+
+@cache
+def list_nodes(tree: ast.AST) -> tuple[ast.AST, ...]:
+    """Return all nodes of a tree. Walking it takes as long as parsing it."""
+    return tuple(ast.walk(tree))
+
 
 @cache
 def modules() -> dict[str, ast.Module]:
     """The syntax tree of each module, by the module's name."""
-    home = Path(mesosctl.__file__).parent
     return {
-        ".".join(path.relative_to(home.parent).with_suffix("").parts).removesuffix(".__init__"): ast.parse(
-            path.read_text()
-        )
-        for path in sorted(home.rglob("*.py"))
+        ".".join(path.relative_to(HOME.parent).with_suffix("").parts).removesuffix(".__init__"): parse_file(path)
+        for path in sorted(HOME.rglob("*.py"))
     }

@@ -72,7 +72,8 @@ def require(*needs: str) -> None:
 
 
 def of_test(item: pytest.Item) -> list[str]:
-    listed = [need for start, needs in OF_TESTS.items() if fnmatch(item.nodeid, f"tests/{start}*") for need in needs]
+    patterns = {} if item.nodeid.startswith("tests/unit/") else OF_TESTS  # unit tests use only the mark
+    listed = [need for start, needs in patterns.items() if fnmatch(item.nodeid, f"tests/{start}*") for need in needs]
     marked = [need for mark in item.iter_markers("needs") for need in mark.args]
     return listed + marked
 

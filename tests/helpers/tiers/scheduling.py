@@ -5,8 +5,6 @@ A test that uses one of HOST_FIXTURES is marked `hosts`. It belongs to `make tes
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 from xdist.scheduler import LoadScopeScheduling
 
@@ -48,6 +46,22 @@ SHARED = {
 }
 """Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in this order."""
 
+SOURCE_READERS = (
+    "unit/cli/test_advised_commands",
+    "unit/cli/test_explain",
+    "unit/cli/test_one_way",
+    "unit/compatibility/test_released_surface",
+    "unit/distribution/test_bundled",
+    "unit/project/test_docs",
+    "unit/project/test_import_cycles",
+    "unit/project/test_layers",
+    "unit/project/test_runtime_layers",
+)
+"""These share the syntax trees of mesosctl. One worker runs them all, so that the others need not parse it."""
+
+GROUPS = {module: fixture for fixture, modules in SHARED.items() for module in modules}
+GROUPS |= dict.fromkeys(SOURCE_READERS, "source_readers")
+
 SCENARIOS = {"open_cluster", "one_host", "cluster/test_membership", "cluster/test_rhel", "cluster/test_upgrades"}
 """Groups in which each test is a step that builds on the earlier ones."""
 
@@ -72,18 +86,19 @@ LONGEST = (
     "docker_engine",
     "integration/test_transport",
     "unit/simulation/test_simulation",
+    "source_readers",
 )
 """These start first, so that no worker begins a long one when the others are about to finish."""
 
 
 def module_of(node_id: str) -> str:
-    return Path(node_id.partition("::")[0]).with_suffix("").as_posix().removeprefix("tests/")
+    return node_id.partition("::")[0].removesuffix(".py").removeprefix("tests/")
 
 
 def group_of(node_id: str) -> str:
     """The tests of a group run on one worker: those of a module, or of all modules that share a fixture."""
     module = module_of(node_id)
-    return next((fixture for fixture, modules in SHARED.items() if module in modules), module)
+    return GROUPS.get(module, module)
 
 
 def assign_tier(item: pytest.Item) -> None:

@@ -1,12 +1,13 @@
 """Every `mesosctl …` command that a fix, or any other message, names is one that the command line accepts."""
 
 import ast
+import re
 
 import click
 import pytest
 
 from tests.helpers.repository.advice import commands_in, parse
-from tests.helpers.repository.toolkit_source import modules
+from tests.helpers.repository.toolkit_source import HOME, parse_file
 
 VALUE = "{}"
 """Stands for what is known only when the message is made."""
@@ -28,9 +29,10 @@ def texts(node):
 
 def test_every_advised_command_parses():
     advised = [
-        (f"{module}:{line}", words)
-        for module, tree in modules().items()
-        for line, text in texts(tree)
+        (f"{path.relative_to(HOME)}:{line}", words)
+        for path in sorted(HOME.rglob("*.py"))
+        if re.search(r"mesosctl(?!\.)", path.read_text())  # most modules have the word only in their imports
+        for line, text in texts(parse_file(path))
         for words in commands_in(text)
     ]
     assert len(advised) > 300

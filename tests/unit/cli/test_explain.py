@@ -18,7 +18,7 @@ from mesosctl.problems.catalogue import DECLARATIONS, accepts, find_declarations
 from mesosctl.problems.ids import IdKind
 from mesosctl.tasks.components import COMPONENTS
 from tests.helpers.recordings.expected_files import assert_same
-from tests.helpers.repository.toolkit_source import modules
+from tests.helpers.repository.toolkit_source import list_nodes, modules
 
 PAGE = Path(__file__).parents[3] / "docs/reference/checks.md"
 TAKE_AN_ID = ("Problem", "_of_apps", "HostFailure", "TransportError", "AgentChange", "Withdrawal")
@@ -43,7 +43,7 @@ def ids_of(expression, module):
 def test_every_id_in_use_is_declared():
     used = UNHEALTHY | {sign[0] for sign in KNOWN_CAUSES}
     for module, tree in modules().items():
-        for node in ast.walk(tree):
+        for node in list_nodes(tree):
             match node:
                 case ast.Call(func=ast.Name(id=name), args=args, keywords=keywords) if name in TAKE_AN_ID:
                     for value in args[:1] or [keyword.value for keyword in keywords if keyword.arg in ("id", "cause")]:
@@ -57,7 +57,9 @@ def test_every_id_in_use_is_declared():
 def test_every_declared_id_is_in_use():
     """Otherwise an id could be renamed where it is raised, while its declaration keeps the record of releases happy."""
     trees = [tree for module, tree in modules().items() if not module.startswith("mesosctl.problems")]
-    texts = {str(node.value).rstrip(":") for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant)}
+    texts = {
+        str(node.value).rstrip(":") for tree in trees for node in list_nodes(tree) if isinstance(node, ast.Constant)
+    }
     assert {id for row in DECLARATIONS for id in row.ids} - texts - UNHEALTHY == set(), "keep a former id as an alias"
 
 

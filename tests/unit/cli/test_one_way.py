@@ -2,21 +2,25 @@
 
 import ast
 import re
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 import mesosctl.cli
+from tests.helpers.repository.toolkit_source import list_nodes, parse_file
 
 HOME = Path(mesosctl.cli.__file__).parent
-TREES = {str(path.relative_to(HOME)): ast.parse(path.read_text()) for path in sorted(HOME.rglob("*.py"))}
 
 
+@pytest.fixture(scope="module")
+def trees():
+    return {str(path.relative_to(HOME)): parse_file(path) for path in sorted(HOME.rglob("*.py"))}
+
+
+@cache
 def calls(tree):
-    return {ast.unparse(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call)}
-
-
-CALLS = {name: calls(tree) for name, tree in TREES.items()}
+    return {ast.unparse(node.func) for node in list_nodes(tree) if isinstance(node, ast.Call)}
 
 
 @pytest.mark.parametrize(
@@ -34,23 +38,24 @@ CALLS = {name: calls(tree) for name, tree in TREES.items()}
         ),
     ],
 )
-def test_only_these_modules_make_the_call(call, modules):
-    assert {name for name, made in CALLS.items() if any(re.fullmatch(call, function) for function in made)} == modules
+def test_only_these_modules_make_the_call(call, modules, trees):
+    callers = {name for name, tree in trees.items() if any(re.fullmatch(call, function) for function in calls(tree))}
+    assert callers == modules
 
 
-def test_no_command_branches_on_the_format():
+def test_no_command_branches_on_the_format(trees):
     """`render` does. A command may only skip gathering what its format does not show."""
     branching = {
         name
-        for name, tree in TREES.items()
-        for node in ast.walk(tree)
+        for name, tree in trees.items()
+        for node in list_nodes(tree)
         if isinstance(node, ast.If | ast.IfExp) and re.search(r"output [!=]= '\w|hidden_by", ast.unparse(node.test))
     }
     assert branching == {"common.py", "envelope.py", "questions.py", "screen.py", "cluster_view.py"}
 
 
-def test_views_only_print_and_their_documents_do_not():
-    classes = [node for tree in TREES.values() for node in tree.body if isinstance(node, ast.ClassDef)]
+def test_views_only_print_and_their_documents_do_not(trees):
+    classes = [node for tree in trees.values() for node in tree.body if isinstance(node, ast.ClassDef)]
     views = [view for view in classes if view.name.endswith("View")]
     assert {"DrainView", "DestroyView"} <= {view.name for view in views}
     for view in views:
@@ -60,8 +65,8 @@ def test_views_only_print_and_their_documents_do_not():
                 assert not calls(method) & {"echo", "render", "summary.show"}, view.name
 
 
-def test_all_views_of_operations_are_one_family():
-    classes = {node.name: node for tree in TREES.values() for node in tree.body if isinstance(node, ast.ClassDef)}
+def test_all_views_of_operations_are_one_family(trees):
+    classes = {node.name: node for tree in trees.values() for node in tree.body if isinstance(node, ast.ClassDef)}
 
     def root_of(name):
         bases = [ast.unparse(base).partition("[")[0] for base in classes[name].bases]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ast
+
 import pytest
 
 from tests.surface import released
@@ -32,7 +34,7 @@ def test_a_missing_name_and_an_unrecorded_one_both_fail(offered: list[str], mess
 
 def test_an_id_counts_only_where_it_is_defined() -> None:
     source = 'print("data"); Stage("a", "title"); Stage(name="b" if full else "c")'
-    assert set(defined_in(source)) == {"id stage a", "id stage b", "id stage c"}
+    assert set(defined_in(ast.parse(source))) == {"id stage a", "id stage b", "id stage c"}
 
 
 def test_fields_of_a_document_are_listed_without_the_names_that_users_chose() -> None:

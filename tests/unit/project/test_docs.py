@@ -5,12 +5,14 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from mesosctl.errors import ExitCode
 from tests.helpers.repository.markdown import make_anchor
+from tests.helpers.repository.toolkit_source import list_nodes, parse_file
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/reference/commands.md").read_text()
@@ -29,6 +31,7 @@ def test_every_exit_code_is_listed() -> None:
     assert [int(code) for code in listed] == [code.value for code in ExitCode]
 
 
+@cache
 def anchors(page: Path) -> set[str]:
     headings = re.findall(r"^#+ (.+)$", page.read_text(), re.MULTILINE)
     return {make_anchor(heading) for heading in headings}
@@ -47,8 +50,8 @@ def test_links_lead_somewhere(page: Path) -> None:
 def printed_texts() -> Iterator[str]:
     """What users may get to see. Docstrings are left out: they also cite the manuals of Mesos and Marathon."""
     for path in ROOT.glob("mesosctl/**/*.py"):
-        if "docs/" in (source := path.read_text()):
-            nodes = list(ast.walk(ast.parse(source)))
+        if "docs/" in path.read_text():
+            nodes = list_nodes(parse_file(path))
             docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
             yield from (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
     for pattern in ("mesosctl/**/*.j2", "mesosctl/**/*.sh", "roles/**/*.yml", "*.y*ml", "Vagrantfile", "vagrant/*.rb"):
@@ -66,8 +69,8 @@ def test_links_that_the_program_prints_lead_somewhere() -> None:
 def test_messages_refer_to_the_manual_through_explain() -> None:
     """Someone who has installed mesosctl may have no checkout in which to open the page."""
     for path in ROOT.glob("mesosctl/**/*.py"):
-        if "docs/" in (source := path.read_text()):
-            nodes = list(ast.walk(ast.parse(source)))
+        if "docs/" in path.read_text():
+            nodes = list_nodes(parse_file(path))
             docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
             texts = [str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
             assert not re.findall(r"(?<!mesosctl explain )\bdocs/[\w/-]+\.md", "\n".join(texts)), path
@@ -87,7 +90,9 @@ def test_files_that_the_code_names_exist() -> None:
         f"{path.relative_to(ROOT)}: {name}"
         for path in (ROOT / "mesosctl").rglob("*")
         if path.suffix in (".md", ".py", ".sh")
-        for name in re.findall(r"(?<![\w/.-])(?:[a-z_]+/)*[a-z_]+\.(?:py|sh)\b", path.read_text())
+        for line in path.read_text().splitlines()
+        if ".py" in line or ".sh" in line
+        for name in re.findall(r"(?<![\w/.-])(?:[a-z_]+/)*[a-z_]+\.(?:py|sh)\b", line)
         if not any(file.endswith(f"/{name}") for file in files) and not (ROOT / name).exists()
     ]
     assert not wrong

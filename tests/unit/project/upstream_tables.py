@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+from tests.helpers.repository.imports import statements
+
 TESTS = Path(__file__).parents[2]
 STATUSES = {"covered", "not applicable", "open"}
 
@@ -30,7 +32,9 @@ def rows(table: Path) -> list[Row]:
 def functions(path: str) -> frozenset[str]:
     """The functions and methods of one of our test modules."""
     tree = ast.parse((TESTS / path).read_text())
-    return frozenset(node.name for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
+    return frozenset(
+        node.name for node in statements(tree.body) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
+    )
 
 
 def check_table(table: Path) -> None:
