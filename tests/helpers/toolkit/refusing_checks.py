@@ -13,7 +13,7 @@ DANGER = Problem("danger", ("m1",), "data would be lost", "do not")
 
 
 def assert_each_check_stops(line, mesosctl, hosts):
-    """Run a command to see what it writes, and then once with each check of that refusing. Returns their names."""
+    """Run a command to see what it writes, and then with the checks of that refusing. Returns their names."""
     before = _files()
     original_hosts = {name: replace(host, resources=dict(host.resources)) for name, host in hosts.items()}
     written = _written_by(line, mesosctl)
@@ -21,14 +21,25 @@ def assert_each_check_stops(line, mesosctl, hosts):
     hosts.clear()
     hosts.update(original_hosts)
     hosts.written.clear()
-    checks = safety_checks.select_checks(written)
-    for check in checks:
+
+    # A run reports the refusals of many checks at once. It is repeated with those that it has not reported.
+    checks = unreported = safety_checks.select_checks(written)
+    while unreported:
+        names = [check.name for check in unreported]
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(safety_checks, "CHECKS", [replace(check, find=lambda survey: [DANGER])])
+            patch.setattr(safety_checks, "CHECKS", [_make_refusing(*numbered) for numbered in enumerate(unreported)])
             # After a change through an API, the exit code would be 1.
-            assert "[danger]" in mesosctl(line, 4).err, check.name
-        assert (_files(), hosts.written, hosts.locked) == (before, [], []), check.name
+            message = mesosctl(line, 4).err
+        assert (_files(), hosts.written, hosts.locked) == (before, [], []), names
+
+        unreported = [check for number, check in enumerate(unreported) if f"[danger{number}]" not in message]
+        assert len(unreported) < len(names), names
     return [check.name for check in checks]
+
+
+def _make_refusing(number, check):
+    danger = Problem(f"danger{number}", ("m1",), f"{check.name} refuses", "do not")
+    return replace(check, find=lambda survey: [danger])
 
 
 def _written_by(line, mesosctl):
