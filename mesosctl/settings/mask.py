@@ -247,10 +247,8 @@ class Mask:
     """
 
     def __init__(self, cluster: MaskedCluster) -> None:
-        spellings = {
-            spelling for value in list_secret_texts(cluster) if value for spelling in _list_spellings(cluster, value)
-        }
-        self._spellings = Substrings(spellings)
+        self._cluster = cluster
+        self._spellings: Substrings | None = None
 
         # The proxy's credentials are also written to a file for socat, as a bare `user:password`. In that file, only
         # the user name shows that a password follows.
@@ -271,6 +269,10 @@ class Mask:
 
     def _hide_values(self, text: str) -> str:
         """Hide the known secrets in a text, and everything that its context shows to be a secret."""
+        # Many masks are never called, such as that of a run that only gathers facts. They need no index.
+        if self._spellings is None:
+            self._spellings = _index_spellings(self._cluster)
+
         # Build the pattern only from the spellings that occur in the text. A pattern with all spellings would be slow
         # to compile, because each host adds keys and passwords. `find_in` returns the longest spellings first. That
         # order matters, because one spelling may contain a shorter spelling.
@@ -290,6 +292,12 @@ class Mask:
             tracker = self._thread_state.keys = _KeyTracker()
         masked_line, _lacks_begin = tracker.mask_line(line)
         return masked_line
+
+
+def _index_spellings(cluster: MaskedCluster) -> Substrings:
+    """Return an index of all spellings of the cluster's secrets."""
+    secrets = {value for value in list_secret_texts(cluster) if value}
+    return Substrings({spelling for value in secrets for spelling in _list_spellings(cluster, value)})
 
 
 def _list_spellings(cluster: MaskedCluster, value: str) -> set[str]:

@@ -8,6 +8,7 @@ import json
 import textwrap
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from cryptography.hazmat.primitives import serialization
@@ -18,12 +19,21 @@ from mesosctl.engine import audit
 from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
 from mesosctl.model.report import Report
 from mesosctl.settings.mask import HIDDEN, Mask
+from mesosctl.support.substrings import Substrings
 
 
 @pytest.fixture
 def mask(tmp_path: Path) -> Mask:
     proxy = Proxy(http=ProxyUrl("http", "proxy", 8080), username="joe", password=Secret("env:P", "fresh"))
     return Mask(Cluster(name="c", hosts=(), path=tmp_path / "i.yaml", state_dir=tmp_path, proxy=proxy))
+
+
+def test_secrets_are_indexed_once_at_the_first_use(mask: Mask, monkeypatch: pytest.MonkeyPatch) -> None:
+    index = Mock(wraps=Substrings)
+    monkeypatch.setattr("mesosctl.settings.mask.Substrings", index)
+
+    assert [mask("a fresh"), mask("b fresh")] == [f"a {HIDDEN}", f"b {HIDDEN}"]
+    assert index.call_count == 1
 
 
 @pytest.mark.parametrize(
