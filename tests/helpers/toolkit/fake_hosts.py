@@ -5,6 +5,7 @@ that a test sets. Like a real host, it reports the extras among them only if it 
 """
 
 from dataclasses import dataclass, field, replace
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 from mesosctl.engine import run
@@ -138,7 +139,7 @@ class FakeHosts(dict):
                 host.lock = ""
             on_line(f"{nonce}end")
 
-        return Mock(reader=program.reader, run=lambda _: program.run(execute))
+        return SimpleNamespace(reader=program.reader, run=lambda _: program.run(execute))
 
 
 def _apply(host, resource, mode):

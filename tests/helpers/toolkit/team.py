@@ -6,6 +6,7 @@ import re
 import shlex
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -57,9 +58,8 @@ class RememberingHosts(FakeHosts):
                 files[resource.path] = resource.content
             elif isinstance(resource, Block):
                 files[f"{resource.path} {resource.name}"] = resource.content
-            elif isinstance(resource, Command) and (printed := _PRINTED.search(resource.apply)):
-                words = printed[1]
-                files[printed[2]] = words[1:-1] if words.startswith("'{") else "\n".join(shlex.split(words))
+            elif isinstance(resource, Command) and (printed := _parse_printed_file(resource.apply)):
+                files.update(printed)
         return files
 
     def record(self, name):
@@ -92,6 +92,15 @@ class RememberingHosts(FakeHosts):
             # Other checks would ask these services for their state, so only hosts outside the inventory report them.
             **({} if cluster.has_host(host.name) else {"enabled": services, "running": services}),
         )
+
+
+@lru_cache(maxsize=1024)  # shlex is slow, and every gathering of facts reads the same commands
+def _parse_printed_file(command):
+    """Return `{path: content}` for a command that prints a file, and otherwise None."""
+    if not (printed := _PRINTED.search(command)):
+        return None
+    words, path = printed.groups()
+    return {path: words[1:-1] if words.startswith("'{") else "\n".join(shlex.split(words))}
 
 
 def _told(files):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Collection, Sequence
+from functools import cache
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -23,6 +24,7 @@ ROLES = Path(__file__).parents[3] / "roles"
 INVENTORY = Path("inventory.yaml")
 
 
+@cache
 def first_tasks() -> dict[str, list[str]]:
     """The components of the task with which each role begins."""
     tasks = {path.parents[1].name: yaml.safe_load(path.read_text())[0] for path in ROLES.glob("*/tasks/main.yml")}

@@ -69,7 +69,7 @@ class TestWhatTheMasterSays:
             def log_message(self, *args: object) -> None: ...
 
         server = ThreadingHTTPServer(("127.0.0.1", 0), Master)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield replace(CLUSTER, hosts=(M1,), mesos=Mesos(master=MesosMaster(port=server.server_port)))
         server.shutdown()
         server.server_close()

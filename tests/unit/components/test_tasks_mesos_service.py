@@ -38,7 +38,7 @@ def master() -> Iterator[tuple[type[Master], Cluster]]:
     """A server that answers as the class says, and the cluster whose only master it is."""
     handler = type("Handler", (Master,), {})
     server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     host = Host(name="m1", address="127.0.0.1", roles=frozenset({Role.MASTER, Role.AGENT}))
     mesos = Mesos(master=MesosMaster(port=server.server_port))
     yield handler, Cluster(name="c", hosts=(host,), path=Path("i"), state_dir=Path("s"), mesos=mesos)

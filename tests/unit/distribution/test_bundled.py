@@ -108,8 +108,8 @@ def test_scripts_pass_shellcheck(prefix: Path) -> None:
     assert (run.stdout, run.returncode) == ("", 0)
 
 
-def test_the_same_content_makes_the_same_bytes(tmp_path: Path) -> None:
-    first, second = bundled.ensure_bundle(HERE, tmp_path / "a"), bundled.ensure_bundle(HERE, tmp_path / "b")
+def test_the_same_content_makes_the_same_bytes(prefix: Path, tmp_path: Path) -> None:
+    first, second = bundled.ensure_bundle(HERE, tmp_path / "a"), bundled.ensure_bundle(HERE, prefix.parent)
     assert first.sha256 == second.sha256
     written = first.path.stat().st_mtime_ns
     assert bundled.ensure_bundle(HERE, tmp_path / "a") == first

@@ -33,7 +33,7 @@ def test_four_lines_are_a_secured_cluster_without_a_warning():
     assert (loaded.cluster.secure, loaded.cluster.defaults) == (True, 1)
     assert loaded.cluster.mesos.authentication.operators == "all"
     assert str(loaded.cluster.proxy.http) == str(loaded.cluster.proxy.https) == "http://proxy.example.com:8080/"
-    jsonschema.validate(yaml.safe_load(FOUR_LINES), json_schema())
+    jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(FOUR_LINES))
 
 
 def test_both_forms_become_the_same_cluster():
@@ -73,7 +73,7 @@ def test_the_order_of_the_lists_changes_nothing():
 )
 def test_lists_give_the_roles(text, expected):
     assert roles(text) == expected
-    jsonschema.validate(yaml.safe_load(text), json_schema())
+    jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(text))
 
 
 def edited(text, old, new=None, *, keep=False):

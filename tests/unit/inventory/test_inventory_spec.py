@@ -152,7 +152,7 @@ def test_the_example_is_short_secured_and_valid(has_comments: bool) -> None:
     assert loaded.problems == ()
     assert loaded.cluster is not None
     assert (loaded.cluster.secure, loaded.cluster.proxy.configured) == (True, not has_comments)
-    jsonschema.validate(yaml.safe_load(text), json_schema())
+    jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(text))
 
 
 def test_the_schema_takes_either_form_or_both() -> None:
@@ -228,4 +228,4 @@ def test_commented_lines_of_init_are_valid() -> None:
     assert [problem.message for problem in loaded.errors] == []
     assert loaded.cluster is not None
     assert str(loaded.cluster.proxy.http) == "http://proxy.example.com:8080/"
-    jsonschema.validate(yaml.safe_load(active), json_schema())
+    jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(active))

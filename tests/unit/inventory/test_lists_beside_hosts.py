@@ -37,7 +37,7 @@ def _folder(monkeypatch, tmp_path):
 )
 def test_a_list_only_adds_its_role(line, changed):
     assert roles(HOSTS + line) == roles(HOSTS) | changed
-    jsonschema.validate(yaml.safe_load(HOSTS + line), json_schema())
+    jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(HOSTS + line))
 
 
 @pytest.mark.parametrize("head", ["", "name: shop\ndefaults: 1\n"])
