@@ -138,3 +138,12 @@ MISTAKES: list[Mistake] = [
     tasks_are_delivered_again,
 ]
 """Those that few seeds show."""
+
+FIRST_SEED: dict[Mistake, int] = {
+    acknowledgements_are_forgotten: 12,
+    acknowledgements_are_sent_before_they_are_written_down: 6,
+    nobody_sees_that_an_agent_is_drained: 6,
+    updates_are_taken_twice: 9,
+    tasks_are_delivered_again: 6,
+}
+"""Where the search for a seed that shows a mistake begins. An outdated number only costs time."""
