@@ -28,6 +28,8 @@ from tests.helpers.runtime.marathon_core import START, FakeEffects, World
 HOSTS = ("a1", "a2", "a3")
 APPS = ("one", "two", "g/three")
 STEPS = 150
+CALM_SECONDS = 2000
+"""Long enough for several of Marathon's regular reconciliations."""
 CHECK = {"protocol": "HTTP", "path": "/", "portIndex": 0, "delaySeconds": 1, "intervalSeconds": 5}
 RUNNING, UNREACHABLE = TaskState.TASK_RUNNING, TaskState.TASK_UNREACHABLE
 
@@ -292,8 +294,12 @@ class Cluster:
         """Nothing goes wrong any more; as long as it takes."""
         self.loses = 0
         self.come_back()
-        for _ in range(200):
-            self.world.clock.advance(10)
+        marathon, clock = self.world.marathon, self.world.clock
+        end = clock.now() + CALM_SECONDS
+        while clock.now() < end:
+            # An idle Marathon needs no prompt answers. Its timers still fire at their own time.
+            is_busy = marathon.deployments or marathon.queue()
+            clock.advance(10 if is_busy else 200)
             self.effects.write_all()
             self.reconcile()
             for host in HOSTS:
