@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol import agent, master
 from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK
 from tests.unit.agent.web import Web, with_web
 from tests.unit.master.web import Running, run
-from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
+from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces, select_for_server
 
 AGENT_ID = {"value": AGENT}
 CPUS = {"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.5}}
@@ -123,44 +123,59 @@ def with_agent(scenario: Callable[[Post], Awaitable[None]]) -> None:
 
 
 SIDES = {"master": (with_master, master.Call, ON_MASTER), "agent": (with_agent, agent.Call, ON_AGENT)}
-KINDS = [
-    (side, each.name) for side, (_, message, _) in SIDES.items() for each in message.Type if each.name != "UNKNOWN"
-]
-EVERY = pytest.mark.parametrize(("side", "kind"), KINDS, ids=["-".join(each) for each in KINDS])
+KINDS = {
+    side: [kind.name for kind in message.Type if kind.name != "UNKNOWN"] for side, (_, message, _) in SIDES.items()
+}
+EACH_SIDE = pytest.mark.parametrize("side", SIDES)
 
 
-@pytest.mark.parametrize("side", SIDES)
+@EACH_SIDE
 def test_no_field_is_missing(side: str) -> None:
     _, message, fields = SIDES[side]
     assert {kind.lower() for kind in fields} == set(message.__struct_fields__) - {"type"}
 
 
+async def expect(post: Post, status: int, sent: Any, headers: dict[str, str], text: str | None = None) -> None:
+    answered, said = await post(sent, headers)
+    assert (answered, said) == (status, text or said), sent
+
+
 @MEDIA
-@EVERY
-def test_malformed_calls_are_refused(side: str, kind: str, media: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+@EACH_SIDE
+def test_malformed_requests_are_refused(side: str, media: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """These are refused before the type of the call is known, so one type stands for all."""
     monkeypatch.setattr(server, "MAX_BODY_BYTES", 20_000)
-    play, message, fields = SIDES[side]
-    other = PROTOBUF if media is JSON else JSON
-    whole = body(call(kind, fields.get(kind)), media, message)
+    play, message, _ = SIDES[side]
+    whole = body(call("GET_METRICS", METRICS), media, message)
     good = {"Content-Type": media.value, "Accept": media.value}
 
     async def scenario(post: Post) -> None:
-        async def check(expected: int, sent: Any, headers: dict[str, str], text: str | None = None) -> None:
-            status, said = await post(sent, headers)
-            assert (status, text or said) == (expected, said)
-
-        await check(400, whole, {"Accept": media.value}, "Expecting 'Content-Type' to be present")
+        await expect(post, 400, whole, {"Accept": media.value}, "Expecting 'Content-Type' to be present")
         for wrong in ("text/plain", f"{media.value}; charset=utf-8"):
-            await check(415, whole, {**good, "Content-Type": wrong})
+            await expect(post, 415, whole, {**good, "Content-Type": wrong})
         for broken in (b"", b"{", b"[]", b"\xff\xff\xff", b"null", b"[" * 5000, b'"' + b"a" * 9, b"\x00", b"{}"):
-            await check(400, broken, good)
-        await check(400, whole, {**good, "Content-Type": other.value})
-        await check(413, whole + b" " * 20_001, good)
-        await check(413, in_pieces(b" " * 20_001), good)
-        if kind in fields and kind not in OPTIONAL:
-            problem = f"Failed to validate {side}::Call: Expecting '{kind.lower()}' to be present"
-            await check(400, body(call(kind, None), media, message), good, problem)
-        await check(406, whole, {**good, "Accept": "text/plain"})
+            await expect(post, 400, broken, good)
+        await expect(post, 413, whole + b" " * 20_001, good)
+        await expect(post, 413, in_pieces(b" " * 20_001), good)
+
+    play(scenario)
+
+
+@MEDIA
+@EACH_SIDE
+def test_malformed_calls_are_refused(side: str, media: Any) -> None:
+    play, message, fields = SIDES[side]
+    other = PROTOBUF if media is JSON else JSON
+    good = {"Content-Type": media.value, "Accept": media.value}
+
+    async def scenario(post: Post) -> None:
+        for kind in KINDS[side]:
+            whole = body(call(kind, fields.get(kind)), media, message)
+            await expect(post, 400, whole, {**good, "Content-Type": other.value})
+            await expect(post, 406, whole, {**good, "Accept": "text/plain"})
+            if kind in fields and kind not in OPTIONAL:
+                problem = f"Failed to validate {side}::Call: Expecting '{kind.lower()}' to be present"
+                await expect(post, 400, body(call(kind, None), media, message), good, problem)
 
     play(scenario)
 
@@ -168,31 +183,32 @@ def test_malformed_calls_are_refused(side: str, kind: str, media: Any, monkeypat
 @pytest.mark.parametrize(("side", "kind"), [(side, kind) for side in SIDES for kind in SIDES[side][2]])
 def test_no_damaged_call_is_an_error_of_ours(side: str, kind: str) -> None:
     """Taken or refused, whatever is in it."""
-    play, _, fields = SIDES[side]
+    play, message, fields = SIDES[side]
     # A command of its own would be run: only the container's id is damaged there.
     given = {"container_id": CONTAINER} if kind == "LAUNCH_CONTAINER" else fields[kind]
 
     async def scenario(post: Post) -> None:
-        for changed in damaged(given):
-            sent = json.dumps(call(kind, changed)).encode()
+        bodies = (body(call(kind, changed), JSON) for changed in damaged(given))
+        for sent in select_for_server(bodies, JSON, message):
             status, said = await post(sent, {"Content-Type": JSON.value})
-            assert status in (200, 202, NOT_IMPLEMENTED) or status in REFUSED, (changed, said)
+            assert status in (200, 202, NOT_IMPLEMENTED) or status in REFUSED, (sent, said)
         status, _ = await post(json.dumps({"type": "GET_HEALTH"}).encode(), {"Content-Type": JSON.value})
         assert status == 200
 
     play(scenario)
 
 
-@EVERY
-def test_no_cut_protobuf_is_an_error_of_ours(side: str, kind: str) -> None:
-    """Every beginning of a call."""
+@EACH_SIDE
+def test_no_cut_protobuf_is_an_error_of_ours(side: str) -> None:
+    """Every beginning of every call."""
     play, message, fields = SIDES[side]
-    whole = body(call(kind, fields.get(kind)), PROTOBUF, message)
 
     async def scenario(post: Post) -> None:
-        for end in range(len(whole)):
-            status, said = await post(whole[:end], {"Content-Type": PROTOBUF.value, "Accept": "text/plain"})
-            assert status in (*REFUSED, NOT_IMPLEMENTED), (end, said)
+        for kind in KINDS[side]:
+            whole = body(call(kind, fields.get(kind)), PROTOBUF, message)
+            for cut in select_for_server((whole[:end] for end in range(len(whole))), PROTOBUF, message):
+                status, said = await post(cut, {"Content-Type": PROTOBUF.value, "Accept": "text/plain"})
+                assert status in (*REFUSED, NOT_IMPLEMENTED), (kind, cut, said)
 
     play(scenario)
 

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import copy
 import json
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 from typing import Any
 
 import msgspec
 import pytest
 
 from mesosctl.runtime.protocol import scheduler
-from mesosctl.runtime.protocol.codec import MediaType, encode
+from mesosctl.runtime.protocol.codec import MediaType, decode, encode
+from mesosctl.runtime.protocol.errors import DecodeError
+from tests.conftest import CHANCE
 
 JSON, PROTOBUF = MediaType.JSON, MediaType.PROTOBUF
 MEDIA = pytest.mark.parametrize("media", [JSON, PROTOBUF], ids=["json", "protobuf"])
@@ -27,11 +28,30 @@ async def in_pieces(whole: bytes) -> AsyncIterator[bytes]:
         yield whole[start : start + max(1, len(whole) // 3)]
 
 
+def select_for_server(bodies: Iterable[bytes], media: MediaType, message: Any = scheduler.Call) -> Iterator[bytes]:
+    """Decode all bodies as a server does, and yield those that can be decoded and the first that cannot.
+
+    A server refuses every DecodeError in the same way, and a request costs far more than decoding. Any other exception
+    fails the test. `make fuzz` sends all bodies.
+    """
+    refused = 0
+    for sent in bodies:
+        try:
+            decode(message, sent, media)
+        except DecodeError as error:
+            str(error).encode()  # as for the body of the response
+            refused += 1
+            if refused > 1 and not CHANCE:
+                continue
+        yield sent
+
+
 def damaged(call: Any) -> Iterator[Any]:
     """Variants of the call, each with one part replaced by an invalid value."""
+    text = json.dumps(call)
     for path in _paths(call):
         for odd in (None, "", "x", -1, 0, 1e308, 2**70, True, [], {}, [None], [{}], {"value": ""}, "\x00", "é" * 300):
-            changed = copy.deepcopy(call)
+            changed = json.loads(text)
             target = changed
             for step in path[:-1]:
                 target = target[step]

@@ -21,7 +21,7 @@ from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO
 from tests.helpers.waiting import eventually_async
 from tests.unit.agent.web import Web, with_web
 from tests.unit.master.web import Running, run
-from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
+from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces, select_for_server
 
 SCHEDULER_PATH = "/api/v1/scheduler"
 AGENT_ID, OFFER_ID = {"value": AGENT}, {"value": "no-such-offer"}
@@ -136,15 +136,15 @@ async def check_taken(running: Running, kind: str, sent: Any, headers: dict[str,
 
 
 @MEDIA
-@pytest.mark.parametrize("kind", CALLS)
-def test_calls_of_a_framework_that_is_away(kind: str, media: MediaType) -> None:
+def test_calls_of_a_framework_that_is_away(media: MediaType) -> None:
     async def scenario(running: Running) -> None:
         async with running.subscribed() as (stream_id, _):
             pass
         await eventually_async(lambda: not running.server.master.state.frameworks[FRAMEWORK].connected)
         headers = {"Content-Type": media.value, STREAM_ID_HEADER: stream_id}
-        answer, said = await running.request("POST", SCHEDULER_PATH, headers, body(scheduler_call(kind), media))
-        assert (answer.status, said) == (403, b"Framework is not subscribed")
+        for kind in CALLS:
+            answer, said = await running.request("POST", SCHEDULER_PATH, headers, body(scheduler_call(kind), media))
+            assert (answer.status, said) == (403, b"Framework is not subscribed"), kind
 
     run(scenario)
 
@@ -283,18 +283,22 @@ def test_no_damaged_call_is_an_error_of_ours(kind: str) -> None:
                     running.server.master._offers.allocate_soon()
                 return bool(state.offers)
 
+            variants = damaged(call)
+            if kind == "LAUNCH":
+                accept = {"offer_ids": [OFFER_ID], "filters": {"refuse_seconds": 0}}
+                variants = ({**call, "accept": accept | changed} for changed in damaged({"operations": [LAUNCHING]}))
+
             seen = set()
-            for changed in damaged({"operations": [LAUNCHING]} if kind == "LAUNCH" else call):
+            for sent in select_for_server((body(changed, JSON) for changed in variants), JSON):
                 if kind == "LAUNCH":
                     await eventually_async(has_offers)
-                    offers = [{"value": each} for each in state.offers]
-                    filters = {"refuse_seconds": 0}
-                    changed = {**call, "accept": {"offer_ids": offers, "filters": filters, **changed}}
-                sent = json.dumps(changed).encode()
+                    launch = json.loads(sent)
+                    launch["accept"]["offer_ids"] = [{"value": each} for each in state.offers]
+                    sent = body(launch, JSON)
                 async with running.session.post(running.url + SCHEDULER_PATH, data=sent, headers=headers) as answer:
                     seen.add(answer.status)
                     said = "" if answer.status in (200, 202) else await answer.text()
-                    assert answer.status in (200, 202, 400), (changed, said)
+                    assert answer.status in (200, 202, 400), (sent, said)
             assert seen <= {200, 202, 400}
             assert len(seen) == 2
             assert state.frameworks[FRAMEWORK].connected
@@ -312,11 +316,10 @@ def test_no_damaged_executor_call_is_an_error_of_ours() -> None:
                 status = {"message": "m", "data": "aGk=", "labels": {"labels": [{"key": "k"}]}, "healthy": True}
                 status |= {"timestamp": 1.5, "agent_id": AGENT_ID, "executor_id": {"value": "a"}}
                 call["update"]["status"] = {**call["update"]["status"], **status}
-            for changed in damaged(call):
+            for sent in select_for_server((body(changed, JSON) for changed in damaged(call)), JSON, executor.Call):
                 headers = {"Content-Type": JSON.value}
-                sent = json.dumps(changed).encode()
                 async with session.post(f"{web.url}/api/v1/executor", data=sent, headers=headers) as answer:
-                    assert answer.status in (202, 400), (changed, await answer.text())
+                    assert answer.status in (202, 400), (sent, await answer.text())
         assert web.event_types()[0] == ExecutorEvent.Type.SUBSCRIBED
 
     with_web(scenario)
@@ -332,7 +335,7 @@ def test_no_cut_protobuf_is_an_error_of_ours(kind: str) -> None:
         cut = [whole[:end] for end in range(len(whole))]
         for place in range(len(whole)):
             cut.append(whole[:place] + bytes([whole[place] ^ 0x15]) + whole[place + 1 :])
-        for each in cut:
+        for each in select_for_server(cut, PROTOBUF):
             answer, said = await running.request("POST", SCHEDULER_PATH, headers, each)
             assert answer.status in (400, 406), (each, said)
 
