@@ -210,29 +210,43 @@ PLAIN = {
     "string": st.text(max_size=6),
     "bytes": st.binary(max_size=6),
 }
+LENGTHS = st.integers(1, 2)
+KEYS = st.text(max_size=3)
 
 
-@st.composite
-def instances(draw: st.DrawFn, message: type[WireMessage], depth: int = 6) -> WireMessage:
-    """A message with its required fields and some of the others; deep ones only as far as they must."""
+def draw_message(draw: st.DrawFn, message: type[WireMessage], depth: int = 6) -> WireMessage:
+    """Draw a message with its required fields and some of the others; deep ones only as far as they must.
+
+    This is a plain function, because building a strategy for each nested message takes longer than the test.
+    """
+    chosen = [f for f in fields(message) if f.label == "required"]
     optional = [f for f in fields(message) if f.label != "required" and (depth > 0 or f.kind != "message")]
-    chosen = draw(st.lists(st.sampled_from(optional), unique=True, max_size=3)) if optional else []
+    if optional:
+        chosen += [optional[index] for index in draw(some_indexes(len(optional)))]
+
     values: dict[str, Any] = {}
-    for f in (*(f for f in fields(message) if f.label == "required"), *chosen):
-        one = values_of(f, depth)
+    for f in chosen:
         if f.label == "repeated":
-            values[f.name] = tuple(draw(st.lists(one, min_size=1, max_size=2)))
+            values[f.name] = tuple(draw_value(draw, f, depth) for _ in range(draw(LENGTHS)))
         elif f.label == "map":
-            values[f.name] = draw(st.dictionaries(st.text(max_size=3), one, min_size=1, max_size=2))
+            values[f.name] = {draw(KEYS): draw_value(draw, f, depth) for _ in range(draw(LENGTHS))}
         else:
-            values[f.name] = draw(one)
+            values[f.name] = draw_value(draw, f, depth)
     return message(**values)
 
 
-def values_of(f: Field, depth: int) -> st.SearchStrategy[Any]:
+def draw_value(draw: st.DrawFn, f: Field, depth: int) -> Any:
     if f.kind == "message":
-        return instances(f.type, depth - 1)
-    return st.sampled_from(list(f.type)) if f.kind == "enum" else PLAIN[f.kind]
+        return draw_message(draw, f.type, depth - 1)
+    return draw(st.sampled_from(f.type) if f.kind == "enum" else PLAIN[f.kind])
+
+
+@cache
+def some_indexes(length: int) -> st.SearchStrategy[list[int]]:
+    return st.lists(st.sampled_from(range(length)), unique=True, max_size=3)
+
+
+instances = st.composite(draw_message)
 
 
 @each_root
