@@ -11,8 +11,11 @@ import pytest
 
 from mesosctl.definitions.documents import parse_text
 from mesosctl.errors import UsageError
+from tests.conftest import CHANCE
 
-SEEDS = range(4)
+ALL_SEEDS = range(4)
+SEEDS = ALL_SEEDS if CHANCE else ALL_SEEDS[:1]
+"""Only unquoted text reaches further branches of the parser with further seeds."""
 TEXTS_PER_SEED = 150
 PIECES = (
     *("a", "b", "high", "--tables", "é", "0", "7", "010", "1.10", "22:22", "1e3", "no", "null", "2026-01-02", "<<"),
@@ -61,7 +64,7 @@ def test_quoted_text_is_stored_exactly(place: str, seed: int) -> None:
             assert read_value(template.replace("VALUE", quoted), PLACES[place][1]) == (text, ()), quoted
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", ALL_SEEDS)
 @pytest.mark.parametrize("place", PLACES)
 def test_unquoted_text_is_never_cut_or_emptied_silently(place: str, seed: int) -> None:
     template, start = split_template(PLACES[place][0])
