@@ -1,11 +1,10 @@
 """The process that waits for a PID namespace passes on how the namespace ended."""
 
-import multiprocessing
 import signal
+import subprocess
+import sys
 
 import pytest
-
-from mesosctl.runtime.process import spawn
 
 
 @pytest.mark.parametrize(
@@ -14,8 +13,6 @@ from mesosctl.runtime.process import spawn
     ids=["exit code", "SIGTERM", "SIGKILL"],
 )
 def test_it_exits_with_the_same_code_or_by_the_same_signal(wait_status, exit_code):
-    process = multiprocessing.get_context("spawn").Process(target=spawn._exit_with_status, args=(wait_status,))
-    process.start()
-    process.join()
+    program = f"from mesosctl.runtime.process import spawn; spawn._exit_with_status({wait_status:d})"
 
-    assert process.exitcode == exit_code
+    assert subprocess.run([sys.executable, "-c", program], check=False).returncode == exit_code

@@ -2,6 +2,7 @@
 
 import ast
 import re
+from functools import cache
 from pathlib import Path
 
 import mesosctl
@@ -13,8 +14,13 @@ CLIENTS = sorted((HOME / "clients").glob("*.py"))
 BEHIND_COMMANDS = [*CLIENTS, *HOME.glob("inspection/apps/*.py"), *HOME.glob("operations/apps/*.py")]
 
 
+@cache
+def all_nodes(path):
+    return list(ast.walk(ast.parse(path.read_text())))
+
+
 def nodes(path, *kinds):
-    return [node for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, kinds)]
+    return [node for node in all_nodes(path) if isinstance(node, kinds)]
 
 
 def module_of(path):
@@ -40,7 +46,7 @@ def test_no_command_sends_requests_through_its_connection():
 def test_nothing_behind_the_commands_prints():
     for path in BEHIND_COMMANDS:
         assert not {"click", "rich"} & {alias.name for node in nodes(path, ast.Import) for alias in node.names}, path
-        assert "print" not in {ast.unparse(call.func) for call in nodes(path, ast.Call)}, path
+        assert "print" not in {getattr(call.func, "id", "") for call in nodes(path, ast.Call)}, path
 
 
 def test_untyped_json_leaves_the_clients_only_as_a_definition_or_a_document():

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from mesosctl.clients import endpoints
-from mesosctl.clients.sandbox import CHUNK_BYTES, Agents, SandboxError, Tail
+from mesosctl.clients.sandbox import Agents, SandboxError, Tail
 from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inventory.load import load_inventory
@@ -48,9 +48,12 @@ class Agent:
 
 
 class TestTail:
-    @pytest.mark.parametrize("count", [1, 3, 5000])
-    @pytest.mark.parametrize("text", ["a\nb\nc\nd\n", "".join(f"línea {n}\n" for n in range(2 * CHUNK_BYTES // 9))])
-    def test_the_last_lines(self, text: str, count: int) -> None:
+    @pytest.mark.parametrize("count", [1, 3, 300])
+    @pytest.mark.parametrize("lines", [4, 500])
+    def test_the_last_lines(self, lines: int, count: int, monkeypatch: pytest.MonkeyPatch) -> None:
+        """The long file has three chunks, and a whole chunk takes several answers."""
+        monkeypatch.setattr("mesosctl.clients.sandbox.CHUNK_BYTES", 2 * MOST + 1)
+        text = "".join(f"línea {n}\n" for n in range(lines))
         agent = Agent()
         agent.files["/box/stdout"] = text.encode()
         with serving(agent) as asked:

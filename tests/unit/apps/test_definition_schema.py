@@ -33,6 +33,7 @@ from tests.unit.apps.definition_examples import (
 ROOT = Path(__file__).parents[3]
 
 
+@cache
 def print_schema(*arguments):
     return json.loads(CliRunner().invoke(root, ["schema", *arguments], catch_exceptions=False).output)
 

@@ -339,7 +339,9 @@ async def test_a_mistake_of_ours_is_said_as_one(api: Api) -> None:
     assert (answer.status, answer.json) == (500, {"message": "Internal Server Error"})
 
 
-def test_without_a_leader() -> None:
+def test_without_a_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesosctl.runtime.marathon.api.proxy.WAIT_SECONDS", 0.1)
+
     async def check() -> None:
         async with serving(leads=False) as api:
             answer = await api("GET", "/v2/apps")

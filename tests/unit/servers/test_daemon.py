@@ -31,9 +31,8 @@ def test_a_failure_is_told_with_its_exit_status() -> None:
 
 LATE_CALLBACK = """
 import asyncio
-from msgspec.structs import replace
-from mesosctl.runtime.daemon import main
-from mesosctl.runtime.marathon import program
+from mesosctl.runtime.daemon import Daemon, main
+from mesosctl.runtime.flags.marathon import MarathonFlags
 
 def write(name):
     raise RuntimeError(f"the {name} file is closed")
@@ -43,7 +42,7 @@ async def run(flags):
     await asyncio.sleep(0)
     asyncio.get_running_loop().call_soon(write, "second")
 
-main(replace(program.DAEMON, run=run))
+main(Daemon("marathon", MarathonFlags, run, failures=()))
 """
 
 
@@ -57,15 +56,14 @@ def test_only_a_callback_that_fails_before_the_end_has_a_traceback() -> None:
 
 DEBUG_MESSAGE = """
 import logging
-from msgspec.structs import replace
-from mesosctl.runtime.daemon import main
-from mesosctl.runtime.marathon import program
+from mesosctl.runtime.daemon import Daemon, main
+from mesosctl.runtime.flags.marathon import MarathonFlags
 
 async def run(flags):
     logging.getLogger("test").debug("a detail")
     logging.getLogger("kazoo.client").debug("stored data")
 
-main(replace(program.DAEMON, run=run))
+main(Daemon("marathon", MarathonFlags, run, failures=()))
 """
 
 

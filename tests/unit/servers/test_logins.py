@@ -17,7 +17,7 @@ from aiohttp.typedefs import Handler
 from mesosctl.runtime.http import audit, logins
 from mesosctl.runtime.http.logins import Logins, login_of
 from mesosctl.runtime.http.server import create_application, serve
-from mesosctl.shared.logins import LoginEntry, hash_password, is_slow, parse_logins, verify_password
+from mesosctl.shared.logins import ROUNDS, LoginEntry, hash_password, is_slow, parse_logins, verify_password
 from tests.unit.servers.access import write
 
 FAST = hash_password("pw", b"salt", generated=True)
@@ -61,7 +61,8 @@ async def kind_of(session: aiohttp.ClientSession, name: str, password: str) -> s
         return await answer.text()
 
 
-def test_only_chosen_passwords_get_a_slow_hash() -> None:
+def test_only_chosen_passwords_get_a_slow_hash(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesosctl.shared.logins.ROUNDS", ROUNDS // 1000)
     chosen = hash_password("pw", b"salt")
     assert (is_slow(chosen), is_slow(FAST)) == (True, False)
     assert hash_password("pw", b"salt", generated=True) == FAST != hash_password("pw", b"pepper", generated=True)
