@@ -109,8 +109,8 @@ class Tail:
         data = b""
         start = size
         while start > 0 and data.count(b"\n") <= lines:
-            start = max(start - CHUNK_BYTES, 0)
-            data = self._read_range(start, min(start + CHUNK_BYTES, size)) + data
+            start, end = max(start - CHUNK_BYTES, 0), start
+            data = self._read_range(start, end) + data
 
         self._offset = start + len(data)
         last_lines = self._split_lines(data)

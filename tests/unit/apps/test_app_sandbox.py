@@ -48,7 +48,7 @@ class Agent:
 
 
 class TestTail:
-    @pytest.mark.parametrize("count", [1, 3, 300])
+    @pytest.mark.parametrize("count", [1, 3, 300, 5000])
     @pytest.mark.parametrize("lines", [4, 500])
     def test_the_last_lines(self, lines: int, count: int, monkeypatch: pytest.MonkeyPatch) -> None:
         """The long file has three chunks, and a whole chunk takes several answers."""
