@@ -29,6 +29,7 @@ def serving(route: Route, *, tls: ssl.SSLContext | None = None, hang_up: bool = 
 
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
+        disable_nagle_algorithm = True  # otherwise each body waits 40 ms for the acknowledgement of its head
 
         def do(self) -> None:
             sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
@@ -53,7 +54,7 @@ def serving(route: Route, *, tls: ssl.SSLContext | None = None, hang_up: bool = 
     if tls:
         server.socket = tls.wrap_socket(server.socket, server_side=True)
     asked = Asked(f"{'https' if tls else 'http'}://127.0.0.1:{server.server_address[1]}")
-    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
+    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.005})
     thread.start()
     try:
         yield asked

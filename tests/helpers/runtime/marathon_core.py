@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import cache
 from random import Random
 from typing import Any
 
@@ -14,7 +15,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import UUID, AgentID, DomainInfo, FrameworkID, OfferID, TaskID
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.offers import Offer
-from mesosctl.runtime.protocol.resources import Attribute, Value
+from mesosctl.runtime.protocol.resources import Attribute, Resource, Value
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Form, Resources
 from mesosctl.shared.marathon_model import Group, parse_app, put, remove, update_app
@@ -171,6 +172,11 @@ class World:
         return len(mine)
 
 
+@cache
+def _parse_resources(text: str) -> tuple[Resource, ...]:
+    return Resources.parse(text).to_messages(Form.SIMPLE)
+
+
 def offer(
     host: str = "a1",
     id: str = "o1",
@@ -185,7 +191,7 @@ def offer(
         framework_id=FrameworkID("marathon"),
         agent_id=AgentID(f"agent-{host}"),
         hostname=host,
-        resources=Resources.parse(resources).to_messages(Form.SIMPLE),
+        resources=_parse_resources(resources),
         attributes=tuple(
             Attribute(name=name, type=Value.Type.TEXT, text=Value.Text(value))
             for name, value in (attributes or {}).items()
