@@ -19,12 +19,8 @@ from tests.unit.simulation.world import SimulationError
 
 _SEEDS = 1500
 _BATCH = 100
-_FIRST_SEEDS = range(20)
-_RARE_SEEDS = (20, 33, 42, 44, 69, 72, 80, 82, 84, 87, 97, 116, 121, 135, 165, 172, 173, 175, 180, 1504)
-"""Runs that reach branches of the runtime that `_FIRST_SEEDS` miss, chosen from 250 runs by their branch coverage.
-
-A seed gives another run when the simulation draws its random numbers differently. Then choose them again.
-"""
+_QUICK = 200
+"""So many seeds are tried by every run of the tests; the others are marked as slow."""
 _UNTIL_SEEN = 400
 
 
@@ -48,18 +44,14 @@ def test_seed() -> None:
     assert world.trace
 
 
-@pytest.mark.parametrize("seeds", [_FIRST_SEEDS, _RARE_SEEDS], ids=["first", "rare"])
-def test_chosen_clusters(seeds: Iterable[int]) -> None:
-    _run_all(seeds)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("first", range(0, _SEEDS, _BATCH))
+@pytest.mark.parametrize(
+    "first",
+    [pytest.param(first, marks=pytest.mark.slow if first >= _QUICK else ()) for first in range(0, _SEEDS, _BATCH)],
+)
 def test_clusters(first: int) -> None:
     _run_all(range(first, first + _BATCH))
 
 
-@pytest.mark.slow
 def test_further_clusters() -> None:
     first = random.SystemRandom().randrange(10**9) if CHANCE else _SEEDS
     print(f"Seeds from {first}")
