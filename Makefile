@@ -151,6 +151,7 @@ bench-runtime: system $(VENV)/.ready $(filter-out none,$(NOMAD))  ## Speed of th
 	$(BIN)/python -m tests.bench.state
 	$(BIN)/python -m tests.bench.master --json bench-master.json
 	$(BIN)/python -m tests.bench.marathon --json bench-marathon.json
+	$(BIN)/python -m tests.bench.pruning
 	$(BIN)/python -m tests.bench.health --json bench-health.json
 	$(BIN)/python -m tests.bench.controllers
 	$(BIN)/python -m tests.bench.limits
