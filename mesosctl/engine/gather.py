@@ -158,7 +158,7 @@ def _build_facts_program(
     body = [f"{variables}\n", ASK_SSHD, _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
     if deep:
         body.append(deep_facts.build_program(cluster, host, prerequisites=prerequisites))
-    return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock)
+    return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock, has_resources=False)
 
 
 @functools.cache

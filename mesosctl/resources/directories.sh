@@ -72,7 +72,7 @@ put_directory() {
 		_why=create
 	fi
 	notify "$1" "$5"
-	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi
+	if is_dry_run; then say "$1" pending "$_why"; return; fi
 	if [ "$_why" = create ]; then
 		_out=$(parents "$4/" 2>&1) || fail "$1" "cannot create" "$_out"
 		open_state
@@ -86,7 +86,7 @@ put_directory() {
 undirectory() {
 	if ! is_ours "$2"; then say "$1" ok; return; fi
 	if [ -d "$2" ] && recorded "created $2"; then
-		if [ "$w" = 0 ]; then say "$1" pending "remove if empty"; return; fi
+		if is_dry_run; then say "$1" pending "remove if empty"; return; fi
 		if rmdir "$2" 2>/dev/null; then
 			forget "$1" "created $2"
 			forget "$1" "adopted $2"
@@ -95,7 +95,7 @@ undirectory() {
 			return
 		fi
 	fi
-	if [ "$w" = 0 ]; then say "$1" ok; return; fi
+	if is_dry_run; then say "$1" ok; return; fi
 	sort_entries "$2" "$3"
 	recorded "created $2" || kept_names= # one that was created may still go with the last of them
 	if [ -n "$own_names$kept_names" ]; then say "$1" ok "kept: not empty"; return; fi

@@ -263,7 +263,7 @@ packages() {
 	_need=$absent
 	if [ -z "$_need" ]; then say_installed "$1" "$3"; return; fi
 	notify "$1" "$5"
-	if [ "$w" = 0 ]; then
+	if is_dry_run; then
 		_gone=
 		[ -z "$4" ] || _gone=$(removals "$2" install "$_need")
 		say "$1" pending "install $_need${_gone:+ and remove }$_gone"
@@ -341,7 +341,7 @@ package_versions() {
 	done
 	if [ -z "$_need" ]; then say "$1" ok; return; fi
 	notify "$1" "$4"
-	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi
+	if is_dry_run; then say "$1" pending "$_why"; return; fi
 	say "$1" begin
 	_need=${_need# } _warned=
 	[ "$2" != apt ] || mend "$1"
@@ -382,7 +382,7 @@ unpackages() {
 		say "$1" ok kept
 		return
 	fi
-	if [ "$w" = 0 ]; then say "$1" pending "remove$_gone"; return; fi
+	if is_dry_run; then say "$1" pending "remove$_gone"; return; fi
 	say "$1" begin
 	_notes=
 	for _name in $_gone; do _notes="$_notes$(notes_on "$2" "$_name")$nl"; done

@@ -7,7 +7,7 @@
 # A program calls one function for each resource. Its first argument is the resource's INDEX, and it takes these steps:
 #   1. Look. If the host is as declared, `say INDEX ok`.
 #   2. `notify` the services that will have to restart.
-#   3. In a dry run, `say INDEX pending`, and stop here.
+#   3. In a dry run, `say INDEX pending`, and stop here. A dry run is not sent what follows `if is_dry_run; then … return; fi`.
 #   4. `record` how to undo the change, make it, and `say INDEX changed`. Or `fail`, which ends the program.
 #
 # The head of the program sets the following. The first two are short, because every script that is sent uses them.

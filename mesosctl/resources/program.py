@@ -72,6 +72,10 @@ _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
 """Matches one function definition: a single line, or all lines up to a closing brace in the first column."""
 _FUNCTION_SERIES = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
 """A series of consecutive function definitions."""
+_DRY_RUN_RETURN = re.compile(
+    r"^\tif is_dry_run; then(?: .*; return(?: 1)?; fi|\n(?:\t\t.*\n)*\t\treturn\n\tfi)\n", re.M
+)
+"""Matches the statement, at the outermost level of a function, with which a dry run leaves that function."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """Matches a word that could be the name of a shell function. Variables and parts of paths do not match."""
 _PLAIN_CHECK = re.compile(r":|true|(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
@@ -226,12 +230,19 @@ def _compile_log_variables(resources: Sequence[Resource], lock: Lock) -> str:
 
 
 def assemble_program(
-    body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None = None, unlock: bool = False
+    body: Sequence[str],
+    *,
+    nonce: str,
+    write: bool,
+    lock: Lock | None = None,
+    unlock: bool = False,
+    has_resources: bool = True,
 ) -> str:
     """Return a whole program for the shell code in `body`.
 
     The program defines the prelude functions that `body` calls, takes the host's lock if `lock` is given, and runs
-    `body`. Its last line of output is `NONCE end`.
+    `body`. Its last line of output is `NONCE end`. A dry run gets no code that changes resources, and neither does a
+    program without `has_resources`, whose text may mention a word such as `packages` by chance.
     """
     # The prelude calls the nonce `n`, and `w` says whether the program may write.
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
@@ -250,18 +261,18 @@ def assemble_program(
     # The prelude buffers result lines. Its function `speak` prints what is left in the buffer.
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
     called: frozenset[str] = frozenset().union(*map(_find_called_functions, parts))
-    return "".join([_build_prelude(called), *parts])
+    return "".join([_build_prelude(called, write=write and has_resources), *parts])
 
 
 def format_command_as(account: UserAccount, *words: str) -> str:
     """Return shell code with which root runs a command with an account's rights, for use outside a program."""
-    _, functions = _load_prelude()
+    _, functions = _load_prelude(write=True)
     return f"{functions['as_owner']}as_owner {account.uid}:{account.gid} {_quote_words(*words)}"
 
 
 def format_write_test(writer: UserAccount | None, path: str) -> str:
     """Return shell code that prints why a `HomeBlock` with this writer and path would be skipped, or nothing."""
-    _, functions = _load_prelude()
+    _, functions = _load_prelude(write=True)
     definitions = "".join(functions[name] for name in ("as_owner", "is_home_missing", "find_write_obstacle"))
     return f"{definitions}find_write_obstacle {_quote_words(path, *_describe_writer(writer))}"
 
@@ -300,29 +311,39 @@ def without_indentation(script: str) -> str:
 
 
 @functools.cache
-def _load_prelude() -> tuple[str, dict[str, str]]:
+def _load_prelude(*, write: bool) -> tuple[str, dict[str, str]]:
     """Return the prelude's top-level statements, and the definitions of its functions by name."""
     text = "".join(read_compact_script(f"resources/{name}.sh") for name in PRELUDE_FILES)
-    return _FUNCTION.sub("", text), {match[1]: without_indentation(match[0]) for match in _FUNCTION.finditer(text)}
+    functions = {
+        match[1]: without_indentation(match[0] if write else _cut_after_dry_run(match[0]))
+        for match in _FUNCTION.finditer(text)
+    }
+    return _FUNCTION.sub("", text), functions
+
+
+def _cut_after_dry_run(function: str) -> str:
+    """Return a function's definition without the lines that a dry run never reaches."""
+    last_statement = _DRY_RUN_RETURN.search(function)
+    return function[: last_statement.end()] + "}\n" if last_statement else function
 
 
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
 def _find_called_functions(text: str) -> frozenset[str]:
     """Return the names of the prelude functions that this shell code may call, because their names occur in it."""
-    _, functions = _load_prelude()
+    _, functions = _load_prelude(write=True)
     return frozenset(functions.keys() & _WORD.findall(text))
 
 
 @functools.cache
-def _build_prelude(called: frozenset[str]) -> str:
+def _build_prelude(called: frozenset[str], *, write: bool) -> str:
     """Return the prelude with only the `called` functions, and the functions that they call in turn.
 
-    The prelude must be small, because each program carries its own copy, and bash reads the program one byte at a time.
+    The prelude must be small, because each program carries its own copy.
     """
-    statements, functions = _load_prelude()
+    statements, functions = _load_prelude(write=write)
     needed = called.union(*(_find_called_functions(functions[name]) for name in called))
     if needed != called:
-        return _build_prelude(needed)
+        return _build_prelude(needed, write=write)
     return statements + "".join(text for name, text in functions.items() if name in needed)
 
 

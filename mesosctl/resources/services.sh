@@ -218,7 +218,7 @@ service() {
 	fi
 	if [ -z "$loaded" ]; then
 		if [ "$6" = 1 ]; then say "$1" skipped "not installed"; return; fi
-		if [ "$w" = 0 ]; then
+		if is_dry_run; then
 			# a service keeps running when its unit is deleted or masked, so the run may restart it
 			if [ -n "$active" ] && [ "$7" = 1 ] && may_restart "$2" 0; then _do=restart
 			elif [ -n "$_unmask" ] && [ -n "$active" ]; then say "$1" pending unmask; return
@@ -249,7 +249,7 @@ service() {
 	_what="$_do${_do:+${_enable:+ and }}$_enable${_others:+ in place of process$_others}"
 	[ -z "$_unmask" ] || _what="unmask${_what:+ and }$_what"
 	[ -z "$_what" ] || say "$1" does "$_do $_enable"
-	if [ "$w" = 0 ]; then
+	if is_dry_run; then
 		if [ -n "$_what" ]; then say "$1" pending "$_what"; return; fi
 		if [ -n "${before_writing-}" ] && is_unfinished "$@"; then say "$1" unfinished; fi
 		say "$1" ok
@@ -299,7 +299,7 @@ unservice() {
 	[ -z "$loaded" ] || ! recorded "enabled $2" || _disable=disable
 	_what="$_do${_do:+${_disable:+ and }}$_disable"
 	if [ -z "$_what" ]; then say "$1" ok; return; fi
-	if [ "$w" = 0 ]; then say "$1" pending "$_what"; return; fi
+	if is_dry_run; then say "$1" pending "$_what"; return; fi
 	say "$1" begin
 	[ -z "$_do" ] || _out=$(control "$3" stop "$2" 2>&1) || fail "$1" "cannot stop" "$_out"
 	[ -z "$_disable" ] || _out=$(control "$3" disable "$2" 2>&1) || fail "$1" "cannot disable" "$_out"

@@ -71,7 +71,7 @@ os_updates() {
 	fi
 	list_updates "$2" "$3" || fail "$1" "cannot list the updates" "$_told"
 	if [ -z "$_updates" ]; then say "$1" ok; return; fi
-	if [ "$w" = 0 ]; then say "$1" pending "$_updates"; return; fi
+	if is_dry_run; then say "$1" pending "$_updates"; return; fi
 	if [ "$2" = apt ]; then _verb="upgrade --with-new-pkgs"; else _verb="update $readable_only"; fi
 	patiently "$1" manage "$2" $_verb $(holding "$2" "$3") || fail "$1" "cannot install the updates$_late" "$_out"
 	say "$1" changed "$_updates"

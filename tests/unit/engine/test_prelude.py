@@ -14,8 +14,8 @@ FUNCTIONS = DEFINITION.findall(
 )
 
 
-def carried(body: str) -> set[str]:
-    return set(DEFINITION.findall(assemble_program([f"{body}\n"], nonce="n", write=False))) - {"main"}
+def carried(body: str, *, write: bool = False) -> set[str]:
+    return set(DEFINITION.findall(assemble_program([f"{body}\n"], nonce="n", write=write))) - {"main"}
 
 
 def test_every_function_is_left_out_unless_it_is_called() -> None:
@@ -27,14 +27,25 @@ def test_functions_bring_those_that_they_call() -> None:
     assert carried("strangers marathon 8080") >= {"servers_at", "servers", "program_of", "command_line"}
 
 
+def test_a_dry_run_lacks_the_functions_that_only_changes_need() -> None:
+    body, writers = "block; packages; service; archive", {"commit_block", "apt_update", "control", "unpack_beside"}
+    assert carried(body, write=True) >= writers
+    assert not carried(body) & writers
+
+
+def test_a_return_inside_a_branch_does_not_end_the_function() -> None:
+    assert "home_ascend" in carried("home_keep")
+
+
 @pytest.mark.parametrize("call", ["$(label)", "a&&label", "a|label;b", "eval 'label'", "label>x", "patiently 1 label"])
 def test_a_call_is_found_wherever_it_stands(call: str) -> None:
     assert "label" in carried(call)
 
 
 @pytest.mark.parametrize("shell", ["dash", "bash"])
-def test_the_whole_prelude_is_valid(shell: str) -> None:
-    program = assemble_program([f": {' '.join(FUNCTIONS)}\n"], nonce="n", write=False)
+@pytest.mark.parametrize("write", [False, True])
+def test_the_whole_prelude_is_valid(shell: str, write: bool) -> None:
+    program = assemble_program([f": {' '.join(FUNCTIONS)}\n"], nonce="n", write=write)
     assert subprocess.run([shell], input=program, capture_output=True, text=True, check=True).stdout == "n end\n"
 
 

@@ -24,6 +24,7 @@ def test_a_restart_is_announced_without_a_loaded_unit(tmp_path: Path, state: str
         . "$1"
         S=$2 w=0
         unit() {{ {state}; }}
+        is_dry_run() {{ true; }}
         recorded() {{ false; }}
         say() {{ echo "$2 $3"; }}
         service 0 testd systemd '' 60 0 1 0 '' '' '' 0
