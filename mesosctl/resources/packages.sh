@@ -171,8 +171,8 @@ with_working_sources() {
 	return $_status
 }
 
-# add INDEX MANAGER NAMES SPARED: installs packages, and removes none but those in SPARED.
-add() {
+# add_packages INDEX MANAGER NAMES SPARED: installs packages, and removes none but those in SPARED.
+add_packages() {
 	if [ "$2" != apt ]; then
 		_sshd=
 		if [ "$2" = dnf ]; then
@@ -187,7 +187,7 @@ add() {
 	with_working_sources "$1" apt_add "$@"
 }
 
-# apt_add INDEX MANAGER NAMES SPARED: one attempt of `add` with apt.
+# apt_add INDEX MANAGER NAMES SPARED: one attempt of `add_packages` with apt.
 apt_add() {
 	_only=--no-remove
 	if [ -n "$4" ]; then
@@ -241,7 +241,7 @@ add_with_companions() {
 	say "$1" begin "along with $companions"
 	for _name in $companions; do record "package $_name" || unwritten "$1" $S/manifest; done
 	early="${early-} $companions"
-	add "$1" "$2" "$3 $companions" "$4" && return
+	add_packages "$1" "$2" "$3 $companions" "$4" && return
 	[ -z "$_late" ] || not_added "$1" "$2" "$3 $companions"
 	for _name in $(missing "$2" "$companions"); do forget "$1" "package $_name"; done
 	return 1
@@ -284,10 +284,10 @@ packages() {
 	fi
 	for _name in $_need; do record "package $_name" || unwritten "$1" $S/manifest; done
 	find_companions "$@"
-	if ! add_with_companions "$1" "$2" "$_need" "$4" && ! add "$1" "$2" "$_need" "$4"; then
+	if ! add_with_companions "$1" "$2" "$_need" "$4" && ! add_packages "$1" "$2" "$_need" "$4"; then
 		[ "$_fresh$_late" = 0 ] || not_added "$1" "$2" "$_need"
 		apt_update "$1"
-		add "$1" "$2" "$_need" "$4" || not_added "$1" "$2" "$_need"
+		add_packages "$1" "$2" "$_need" "$4" || not_added "$1" "$2" "$_need"
 	fi
 	say "$1" changed "install $_need"
 }
@@ -326,7 +326,7 @@ change_versions() {
 	[ -z "$_also" ] || fail "$1" "cannot install $3: other packages would change, too: $_also" "$_told"
 	case $2 in
 	apt) patiently "$1" manage apt install --no-install-recommends --no-remove --allow-downgrades $3 ;;
-	*) add "$1" "$2" "$3" "" ;;
+	*) add_packages "$1" "$2" "$3" "" ;;
 	esac
 }
 
