@@ -2,30 +2,26 @@
 
 from __future__ import annotations
 
-import os
+import json
 import re
 import subprocess
+import sys
 import tempfile
 import threading
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-from unittest import mock
+from typing import TYPE_CHECKING
 
-from mesosctl.cli import root
-from mesosctl.transport import Completed
-from mesosctl.transport.pool import EMPTY_PROGRAM
-from mesosctl.transport.sessions.session import CommandSession
-from mesosctl.transport.ssh import SshConnection
+from tests.bench import ssh_traffic
 
 if TYPE_CHECKING:
     from tests.cluster.conftest import Cluster
 
-ROOM = 1.5
-"""Processes and bytes grow a little with every feature, so only a jump by this factor fails a test."""
+ROOM = 1.1
+"""The factor by which processes and bytes may exceed their recorded counts."""
 
 
 @dataclass
@@ -53,52 +49,83 @@ class Cost:
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=202, sessions=1, round_trips=4, sent=110_000),
-    ("plan",): Cost(processes=160, sessions=1, round_trips=2, sent=99_000),
-    ("start-cluster",): Cost(processes=352, sessions=2, round_trips=5, sent=83_000),
-    ("status",): Cost(processes=176, sessions=1, round_trips=1, sent=17_000),
+    ("bootstrap", "--yes"): (
+        Cost(processes=214, sessions=1, round_trips=4, sent=126_000),
+        Cost(processes=107, sessions=1, round_trips=3, sent=116_000),
+    ),
+    ("plan",): (
+        Cost(processes=172, sessions=1, round_trips=2, sent=115_000),
+        Cost(processes=103, sessions=1, round_trips=2, sent=108_000),
+    ),
+    ("start-cluster",): (
+        Cost(processes=356, sessions=1, round_trips=5, sent=97_000),
+        Cost(processes=123, sessions=1, round_trips=4, sent=85_000),
+    ),
+    ("status",): (
+        Cost(processes=181, sessions=1, round_trips=1, sent=18_000),
+        Cost(processes=63, sessions=1, round_trips=1, sent=11_000),
+    ),
+    ("doctor",): (
+        Cost(processes=471, sessions=1, round_trips=7, sent=145_000),
+        Cost(processes=184, sessions=1, round_trips=5, sent=81_000),
+    ),
+    ("verify",): (
+        Cost(processes=710, sessions=1, round_trips=8, sent=243_000),
+        Cost(processes=304, sessions=1, round_trips=5, sent=119_000),
+    ),
 }
-"""Measured on a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
+"""The costs of a server with all roles and of an agent, measured in a secured cluster that needs no change."""
+CONCURRENT_COMMANDS = ("doctor", "verify")
+"""On a busy machine, their late checks get a round trip of their own, and those that wait long get another session."""
+SPARE_SESSIONS, SPARE_ROUND_TRIPS = 2, 4
 
 
 def assert_within_budgets(cluster: Cluster) -> None:
-    """Run the commands of `CLUSTER` on a bootstrapped and running cluster, and check what each costs every host."""
+    """Run the commands of `CLUSTER` on a running cluster whose only server is h1, and check what each costs a host."""
+    excesses = []
+    for command, (server_budget, agent_budget) in CLUSTER.items():
+        for host, cost in measure_command(cluster, command).items():
+            print(command[0], host, cost)
+            budget = server_budget if host == "h1" else agent_budget
+            if command[0] in CONCURRENT_COMMANDS:
+                budget = replace(
+                    budget,
+                    sessions=budget.sessions + SPARE_SESSIONS,
+                    round_trips=budget.round_trips + SPARE_ROUND_TRIPS,
+                )
+            if not cost.within(budget):
+                excesses.append(f"{command[0]} on {host} costs {cost}, but its budget is {budget}")
+    assert not excesses, "\n".join(excesses)
+
+
+def measure_command(cluster: Cluster, arguments: Sequence[str]) -> dict[str, Cost]:
+    """Run a command in a process of its own, and return its cost to each host that it has contacted."""
     sshds = {host.name: _sshd(cluster, host.container) for host in cluster.lab.hosts}
-    for command, budget in CLUSTER.items():
-        with mock.patch.dict(os.environ, cluster.environment()), counting(sshds) as costs:
-            assert not root.main(command, standalone_mode=False), f"{command[0]} failed, or found changes"
-        over = {name: cost for name, cost in costs.items() if not cost.within(budget)}
-        assert not over, f"{command[0]} exceeds its budget {budget}: {over}"
+    with tempfile.NamedTemporaryFile() as file, _count_processes(sshds) as costs:
+        command = cluster.command(sys.executable, "-m", ssh_traffic.__name__, file.name, *arguments)
+        done = subprocess.run(
+            command, env=cluster.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600
+        )
+        assert done.returncode == 0, f"{arguments[0]} failed, or found changes:\n{done.stdout}{done.stderr}"
+        traffic = json.load(file)
+    return {host: replace(costs[host], **counts) for host, counts in sorted(traffic.items())}
 
 
 @contextmanager
 def counting(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
     """Count what this process asks of hosts, given their sshds' process ids by name. Read the costs afterwards."""
+    with _count_processes(sshds) as costs, ssh_traffic.count_traffic() as traffic:
+        yield costs
+    for host, counts in traffic.items():
+        costs[host] = replace(costs[host], **counts)
+
+
+@contextmanager
+def _count_processes(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
     costs = {name: Cost() for name in sshds}
-    cost_of: dict[CommandSession, Cost] = {}
-    begin, run, send = SshConnection._open_session, SshConnection.run, CommandSession.send
-
-    def counted_begin(connection: SshConnection, *arguments: Any) -> CommandSession:
-        session = begin(connection, *arguments)
-        cost_of[session] = costs[connection._host.name]
-        cost_of[session].sessions += 1
-        return session
-
-    def counted_run(connection: SshConnection, *arguments: Any, **options: Any) -> Completed:
-        # Whether an idle login is tested depends on the machine's load.
-        costs[connection._host.name].round_trips += arguments[0] != EMPTY_PROGRAM
-        return run(connection, *arguments, **options)
-
-    def counted_send(session: CommandSession, data: bytes) -> bool:
-        cost_of[session].sent += len(data)
-        return send(session, data)
-
     with ExitStack() as stack:
         for name, pid in sshds.items():
             stack.enter_context(_traced(pid, costs[name]))
-        stack.enter_context(mock.patch.object(SshConnection, "_open_session", counted_begin))
-        stack.enter_context(mock.patch.object(SshConnection, "run", counted_run))
-        stack.enter_context(mock.patch.object(CommandSession, "send", counted_send))
         yield costs
 
 
