@@ -20,6 +20,8 @@ LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
 _CAUSES_WITH_COMMAND_IN_FIX = (KEEPS_EXITING, "not-installed")
 """The causes whose fix tells the user to run a mesosctl command. `{command}` in the fix stands for that command."""
+_MISSING_MODULE = "ModuleNotFoundError"
+_UNPACK_AGAIN = "a file of the runtime is missing; `mesosctl plan` names the folder, and says how to restore it"
 
 KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -116,6 +118,8 @@ def classify_failure(host: str, result: Result) -> TransportError:
         # The message of a failed service ends with a blank line, followed by the error lines from the service's log.
         service_message, _, log_text = message.rpartition("\n\n")
         message = _add_reason_from_log(service_message, log_text.splitlines()) if service_message else message
+        if cause == KEEPS_EXITING and _MISSING_MODULE in message:
+            fix = _UNPACK_AGAIN
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
@@ -145,6 +149,9 @@ def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | No
 
 def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
     """Return the failure with a fix that tells the user to run `command`, instead of the default `bootstrap`."""
+    if failure.fix == _UNPACK_AGAIN:
+        return failure
+
     fixes = {cause: fix for cause, _, fix in KNOWN_CAUSES if cause in _CAUSES_WITH_COMMAND_IN_FIX}
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 

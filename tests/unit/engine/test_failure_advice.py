@@ -17,3 +17,9 @@ def test_a_service_that_keeps_exiting_is_repaired_by_the_command_that_installed_
 def test_other_failures_keep_their_fix() -> None:
     failure = to_host_failure(make_connection_lost_error("h1"), str)
     assert adapt_fix_to_command("upgrade", failure) == failure
+
+
+def test_a_missing_module_is_not_blamed_on_a_flag():
+    error = make_crash_loop_error("h1", "marathon", ["ModuleNotFoundError: No module named 'mesosctl.runtime.x'"])
+    assert error.cause == "keeps-ending"
+    assert "a file of the runtime is missing" in error.fix
