@@ -198,7 +198,8 @@ def _show_losses(losses: DestructionLosses) -> None:
     if losses.holdings is None:
         for id in losses.with_volumes:
             echo(
-                f"  {id}: its persistent volumes will be destroyed; listing them needs an inventory (-i FILE)",
+                f"  {id}: its persistent volumes will be destroyed, or moved to the trash if the cluster has one; "
+                "listing them needs an inventory (-i FILE)",
                 escape=True,
             )
         return

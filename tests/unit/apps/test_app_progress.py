@@ -47,6 +47,10 @@ def test_waits_are_derived_for_a_marathon_without_diagnoses(shown, queued, expec
     assert describe_wait(shown, WaitGoal(stable_seconds=5), queued).endswith(expected)
 
 
+def test_an_app_without_instances_is_not_said_to_keep_running():
+    assert describe_wait(app(instances=0), WaitGoal(stable_seconds=5)) == ""
+
+
 def test_a_log_repeats_a_long_wait_and_corrects_a_limit_that_has_dropped(capsys):
     clock = Clock()
     log = AppLines(clock)
