@@ -1,4 +1,4 @@
-"""The shop of the last release goes through an upgrade, a rollback, a second upgrade and a restore.
+"""The shop of the last release goes through an upgrade, a rollback, a second upgrade, a new edition and a restore.
 
 Customers place orders all the while. `pytest -s` shows how long each step took, and which orders failed during it.
 Some may fail, because in 0.7.0 HAProxy and the DNS server stop with their controllers.
@@ -60,6 +60,12 @@ def list_tasks(cluster: Cluster) -> set[str]:
     return task_ids | containers
 
 
+def read_rows(customers: Customers) -> set[str]:
+    """Return the orders in the database, as soon as the shop answers."""
+    listing = eventually(lambda: answer if (answer := customers.ask("GET", "/orders")).status == 200 else None)
+    return set(listing.text.split())
+
+
 @contextmanager
 def losing_nothing(step: str, cluster: Cluster, customers: Customers, *, ends_with_version: str) -> Iterator[None]:
     """Assert that the block keeps every task running, and that the database then has every confirmed order."""
@@ -91,6 +97,14 @@ def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
     previous = released(cluster, LAST_RELEASE, tmp_path)
     customers = open_shop(previous)
 
+    # A backup of a volume stops its app, so it comes before the steps that must keep every task.
+    with_volumes = (str(tmp_path / "volumes.backup"), *backup[1:])
+    with customers.shopping():
+        eventually(lambda: len(customers.list_confirmed_orders()) >= 50)
+    saved_rows = read_rows(customers)
+    previous.mesosctl("backup", *with_volumes, "--volumes")
+    assert read_rows(customers) == saved_rows >= customers.list_confirmed_orders()
+
     with customers.shopping():
         with losing_nothing("backup", previous, customers, ends_with_version=LAST_VERSION):
             previous.mesosctl("backup", *backup)
@@ -114,3 +128,13 @@ def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
     previous.mesosctl("bootstrap", "--yes", "--accept", "port-foreign")
     assert [cluster.sh(host, LIST_TRAFFIC_UNITS) for host in ROLES] == ["", "", ""]
     eventually(lambda: customers.ask("GET", "/orders").status == 200)
+
+    cluster.mesosctl("upgrade", "--yes")
+    cluster.mesosctl("upgrade", "--finalize", "--yes")
+    with customers.shopping(), losing_nothing("edition 3", cluster, customers, ends_with_version=__version__):
+        cluster.edit(lambda document: document.update(defaults=3))
+        cluster.mesosctl("bootstrap", "--yes")
+
+    cluster.mesosctl("restore", *with_volumes, "--replace-volume", "/shop/db")
+    assert read_rows(customers) == saved_rows
+    print(f"restore of the volume: all {len(saved_rows)} rows of the backup")
