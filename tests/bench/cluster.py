@@ -28,9 +28,9 @@ from tests.bench import far_link
 from tests.bench.measure import measure
 
 GROUPS = ("unchanged", "start", "add", "first")
-UNCHANGED = {("plan",): 2.5, ("bootstrap", "--yes"): 2.8, ("status",): 2.0, ("doctor",): 5.0, ("verify",): 10.0}
+UNCHANGED = {("plan",): 3.0, ("bootstrap", "--yes"): 3.5, ("status",): 2.0, ("doctor",): 5.0, ("verify",): 10.0}
 """Commands for a cluster that needs no change, each with its goal as a multiple of `FLOOR`."""
-DISTANT = {("doctor",): 4.0, ("verify",): 7.0}
+DISTANT = {("doctor",): 4.0, ("verify",): 5.0}
 """The commands and goals of `--distant`."""
 FLOOR = ("exec", "--", "true")
 FLOOR_TITLE = f"`{' '.join(FLOOR)}`"

@@ -5,6 +5,7 @@ The inventory is the secured one that `init` writes. The hosts are simulated beh
 
 from __future__ import annotations
 
+import json
 import sys
 import tempfile
 from collections.abc import Sequence
@@ -20,7 +21,7 @@ from tests.bench.targets import address
 
 CASES = {"nothing differs": "ok", "everything differs": "pending create"}
 """What the hosts report for each resource."""
-MESOSCTL = (sys.executable, "-m", "mesosctl")
+TRAFFIC_FILE = "traffic.json"
 HOST_NETWORK = IPv4Network("198.18.0.0/16")
 """Reserved for benchmarks. Nothing connects to it."""
 LATENCY = 0.05
@@ -46,18 +47,25 @@ def sample(folder: Path, hosts: int, result: str) -> Sample:
 
 def _mesosctl(folder: Path, arguments: Sequence[str], expected: ExitCode) -> Sample:
     log = folder / "log"
-    cost = measure([*MESOSCTL, *arguments], log, timeout=LIMIT, env={"MESOSCTL_STATE": str(folder / "state")})
+    command = [sys.executable, "-m", "tests.bench.ssh_traffic", str(folder / TRAFFIC_FILE), *arguments]
+    cost = measure(command, log, timeout=LIMIT, env={"MESOSCTL_STATE": str(folder / "state")})
     if cost.status != expected:
         raise RuntimeError(f"{arguments[0]} ended with {cost.status}\n{log.read_text()[-2000:]}")
     return cost
 
 
 def main(sizes: Sequence[str]) -> None:
-    for hosts in map(int, sizes or ["1000"]):
+    for hosts in map(int, sizes or ["100", "1000"]):
         for case, result in CASES.items():
             with tempfile.TemporaryDirectory(prefix="bench-") as folder:
                 cost = sample(Path(folder, "crowd"), hosts, result)
-            print(f"{hosts} hosts, {case}: {cost.wall:.1f} s, {cost.cpu:.1f} s of CPU, {cost.memory / 1e6:.0f} MB")
+                traffic = json.loads(Path(folder, "crowd", TRAFFIC_FILE).read_text())
+
+            sent = sum(counts["sent"] for counts in traffic.values()) / hosts
+            print(
+                f"{hosts} hosts, {case}: {cost.wall:.1f} s, {cost.cpu:.1f} s of CPU, {cost.memory / 1e6:.0f} MB,"
+                f" {sent / 1000:.0f} KB sent to each host"
+            )
 
 
 if __name__ == "__main__":
