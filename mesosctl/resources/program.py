@@ -257,9 +257,11 @@ def assemble_program(
             int(lock.held),
         )
         parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_quote_words(*map(str, words))}\n")
+
     parts += body
     # The prelude buffers result lines. Its function `speak` prints what is left in the buffer.
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
+
     called: frozenset[str] = frozenset().union(*map(_find_called_functions, parts))
     return "".join([_build_prelude(called, write=write and has_resources), *parts])
 

@@ -57,7 +57,7 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
 
 def is_let_in(host: Host, server: Node, port: int) -> bool:
     """Whether an attempt to connect from `host` gets through to a server's port."""
-    # bash opens a TCP connection when it is told to open the path /dev/tcp/HOST/PORT.
+    # In bash, opening the path /dev/tcp/HOST/PORT makes a TCP connection.
     attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
     # "Connection refused" shows that the firewall let the attempt through. A closed port is not an error here, because
     # some ports are normally closed: only ZooKeeper's leader listens on the peer port.
