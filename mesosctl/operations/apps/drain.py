@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from time import monotonic
 
 from mesosctl.clients import workloads
 from mesosctl.clients.errors import Locked, Unavailable
@@ -226,7 +227,8 @@ class Drain:
     def _replace_tasks(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
         """Wait for an app's replacements, then kill its old tasks."""
         downloads = DownloadWatch()
-        while not (current := self._poll_workloads(partial(self._has_working_replacements, marathon, agent, move))):
+        is_replaced = partial(self._has_working_replacements, marathon, agent, move, waiting_since=monotonic())
+        while not (current := self._poll_workloads(is_replaced)):
             may_wait_longer = current is None and isinstance(self._timeout, DefaultTimeout)
             if not (may_wait_longer and downloads.has_advanced(fetch_app_states(marathon, [move.app]).values())):
                 break
@@ -243,7 +245,9 @@ class Drain:
         if old_tasks := [instance.task for instance in remaining if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old_tasks)
 
-    def _has_working_replacements(self, marathon: MarathonClient, agent: Agent, move: Move, current: Workloads) -> bool:
+    def _has_working_replacements(
+        self, marathon: MarathonClient, agent: Agent, move: Move, current: Workloads, *, waiting_since: float
+    ) -> bool:
         """Return whether an app's old tasks may be killed. Raise DeploymentError if a new port stays closed."""
         if not _is_replaced(agent, move, current):
             return False
@@ -254,7 +258,11 @@ class Drain:
         diagnosed = fetch_app_states(marathon, [move.app])
         diagnosis = diagnosed[move.app].diagnosis if diagnosed else None
         symptoms = diagnosis.symptoms or () if diagnosis else ()
-        if failure := find_release_failure(symptom for symptom in symptoms if symptom.kind == SymptomKind.PORT):
+        failure = find_release_failure(symptom for symptom in symptoms if symptom.kind == SymptomKind.PORT)
+
+        # A resumed drain gives the replacement its time to start again. The operator may have just repaired the app,
+        # and Marathon seldom probes a port that has been closed for long.
+        if failure and monotonic() - waiting_since >= failure.symptom.start_seconds:
             raise DeploymentError(
                 f"the replacement of {move.app} {failure.message}\n  Its instances on {self._host.name} keep running.",
                 fix=f"see why with `mesosctl app logs {move.app}`. If it only starts slowly, add a health check. If it "

@@ -1,6 +1,7 @@
 """What `mesosctl drain` plans for the apps and pods of an agent, and how it talks to the masters."""
 
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
+from itertools import count
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -18,6 +19,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
 from mesosctl.transport.http.client import HttpClient
 from tests.helpers.runtime.app_server import serving
@@ -329,3 +331,20 @@ def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_
     with pytest.raises(MesosctlError, match="/web: its VIP on h4"):
         drain.run(drain.plan(), print)
     assert master.drain.call_count == 1
+
+
+@pytest.mark.parametrize(("seconds_closed", "succeeds"), [(35, True), (100, False)])
+def test_a_resumed_drain_waits_for_a_new_probe_of_a_closed_port(tmp_path, monkeypatch, seconds_closed, succeeds):
+    client = marathon(app("h1 h2", deployments=[{"id": "d"}]))
+    listening = workloads.read_states(client)
+    symptom = Symptom(kind=SymptomKind.PORT, reason="it refuses connections", seconds=900, start_seconds=60)
+    closed = {"/web": Mock(diagnosis=Mock(symptoms=[symptom]), desired_instances=2, outside=lambda agent: [])}
+    fetch_app_states = Mock(side_effect=[closed] * seconds_closed + [listening])
+    monkeypatch.setattr("mesosctl.operations.apps.drain.fetch_app_states", fetch_app_states)
+    monkeypatch.setattr("mesosctl.operations.apps.drain.monotonic", count().__next__)  # a second for each poll
+    monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
+
+    drain = Drain(None, client, cluster(tmp_path), H3, timeout=60)
+    with nullcontext() if succeeds else pytest.raises(MesosctlError, match="it refuses connections"):
+        drain._replace_tasks(client, AGENT, *moves(app("h1")))
+    assert fetch_app_states.call_count == (36 if succeeds else 60)
