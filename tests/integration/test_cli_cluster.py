@@ -38,6 +38,10 @@ class Mesosctl:
 
     def __call__(self, *words: str, status: int = 0) -> str:
         """Standard output and standard error of a call that must end with this status."""
+        done = self._run(*words, status=status)
+        return done.stdout + done.stderr
+
+    def _run(self, *words: str, status: int) -> subprocess.CompletedProcess[str]:
         done = subprocess.run(
             [sys.executable, "-m", "mesosctl", *words],
             env=self.environment,
@@ -47,11 +51,13 @@ class Mesosctl:
             stdin=subprocess.DEVNULL,
         )
         assert done.returncode == status, done.stdout + done.stderr
-        return done.stdout + done.stderr
+        return done
 
     def json(self, *words: str, status: int = 0) -> Any:
         command = 2 if words[0] in ("proxy", "selinux") else 1
-        return json.loads(self(*words[:command], "--output", "json", *words[command:], status=status))
+        done = self._run(*words[:command], "--output", "json", *words[command:], status=status)
+        sys.stderr.write(done.stderr)  # for pytest's report
+        return json.loads(done.stdout)
 
     def start(self, *words: str) -> subprocess.Popen[str]:
         command = [sys.executable, "-m", "mesosctl", *words]
