@@ -63,7 +63,10 @@ def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: Lab
         server = cluster.sh("h1", "pgrep -f '^python3 -m http.server'")
         cluster.edit(lambda document: document.update(names={"enabled": True}))
         changed = cluster.changed("bootstrap", "--yes")
-        assert {each.split()[-1] for each in changed if " service " in each} == {"mesos-names"}
+        # The agent beside the servers now also reserves memory for the new service.
+        others = {change for change in changed if " service " in change and not change.endswith("mesos-names")}
+        assert others == {"h1 service mesos-agent"}
+        assert {"h1 service mesos-names", "h2 service mesos-names"} <= set(changed)
         cluster.mesosctl("start-cluster")
         assert cluster.sh("h1", "pgrep -f '^python3 -m http.server'") == server
         assert f"VIP: {VIP}:80" in cluster.mesosctl("app", "show", "/shop/web").stdout
