@@ -63,7 +63,8 @@ def test_upgrades_are_foreseen_and_made_together(root: Path, name: str, upgraded
     )
     assert (foreseen.upgraded, foreseen.unforeseen) == (upgraded, ("other",))
     query = f"$(rpm -q --qf '%{{VERSION}} ' openssl-libs openssh-server)$(missing dnf {name})"
-    assert run(root, f'add 0 dnf {name} ""\ntell versions "{query}"\n').first("versions").strip() == versions
+    answer = run(root, f'add_packages 0 dnf {name} ""\ntell versions "{query}"\n')
+    assert answer.first("versions").strip() == versions
 
 
 @pytest.mark.parametrize("has_openssh", [True, False])
