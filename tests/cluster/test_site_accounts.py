@@ -95,6 +95,7 @@ def bob(make_lab, tmp_path_factory):
 
     initialize(account, {"h1": "zookeeper master marathon", "h2": "agent"})
     account.edit(lambda document: document.update(ssh={"user": BOB, "key": str(home / "key")}))
+    account.edit(lambda document: document.update(defaults=2))  # the newest edition that 0.6.0 can read
     return account
 
 
