@@ -26,7 +26,8 @@ class Scenario:
     """
 
     def test_a_new_cluster_passes_its_checks(self, cluster: Cluster) -> None:
-        assert "libmesos" in cluster.sh("h1", "cat /proc/$(systemctl show -p MainPID --value mesos-master)/maps")
+        program = cluster.sh("h1", "readlink /proc/$(systemctl show -p MainPID --value mesos-master)/exe")
+        assert program.strip().endswith("/mesos-master")  # with the bundled runtime, it is Python
         assert cluster.broken() == set()
         cluster.mesosctl("plan")
 
