@@ -149,6 +149,6 @@ class _Converter:
 def _resolve_type(scalar: Scalar) -> str:
     """Return the name of a scalar's YAML type, such as `int` or `str`."""
     if scalar.plain or scalar.tag == "!":
-        tag: str = _YAML_TYPES.resolve(yaml.ScalarNode, scalar.text, (True, False))  # type: ignore[no-untyped-call]
+        tag: str = _YAML_TYPES.resolve(yaml.ScalarNode, scalar.text, (True, False))
         return tag.removeprefix(TAG_PREFIX)
     return (scalar.tag or "str").removeprefix(TAG_PREFIX)
