@@ -10,6 +10,7 @@ import ipaddress
 import os
 import signal
 import subprocess
+import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -48,9 +49,12 @@ class Machine:
         self._folder = folder
         self._wire = wire
         self._process: subprocess.Popen[bytes] | None = None
+        self._arguments: Sequence[str] = ()
+        self._memory_mb = MEMORY_MB
 
     def start(self, *arguments: str, memory_mb: int = MEMORY_MB) -> None:
         """Switch it on and wait until root can log in. `arguments` are the kernel's, for this and later reboots."""
+        self._arguments, self._memory_mb = arguments, memory_mb
         kernel = find_kernel()
         mac_address = "02:00:" + ":".join(f"{int(part):02x}" for part in self.address.split("."))
         command = [
@@ -102,7 +106,14 @@ class Machine:
         """Let it shut down and boot, and wait until root can log in again."""
         before = self.boot_id()
         self.ssh("systemctl --no-block reboot")
-        self._until_another_boot(before)
+        try:
+            self._until_another_boot(before)
+        except AssertionError:
+            if not self._has_aborted_between_boots():
+                raise
+            warnings.warn(f"User-mode Linux did not restart itself, so {self.name} is switched on", stacklevel=2)
+            self.cut_power()
+            self.start(*self._arguments, memory_mb=self._memory_mb)
 
     def boot_id(self) -> str:
         """The kernel's id of this boot; "" while it does not answer."""
@@ -156,6 +167,12 @@ class Machine:
         if not file.exists():
             file.write_text(f"{self.address} {self.image.host_key}\n")
         return file
+
+    def _has_aborted_between_boots(self) -> bool:
+        """Return whether the system has shut down completely, and User-mode Linux has then crashed while restarting."""
+        assert self._process
+        has_shut_down = self.console.read_bytes().rstrip().endswith(b"reboot: Restarting system")
+        return has_shut_down and self._process.returncode == -signal.SIGABRT
 
     def _until_another_boot(self, before: str) -> None:
         assert self._process
