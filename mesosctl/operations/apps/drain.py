@@ -227,8 +227,8 @@ class Drain:
     def _replace_tasks(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
         """Wait for an app's replacements, then kill its old tasks."""
         downloads = DownloadWatch()
-        is_replaced = partial(self._has_working_replacements, marathon, agent, move, waiting_since=monotonic())
-        while not (current := self._poll_workloads(is_replaced)):
+        may_retire = partial(self._has_working_replacements, marathon, agent, move, waiting_since=monotonic())
+        while not (current := self._poll_workloads(may_retire)):
             may_wait_longer = current is None and isinstance(self._timeout, DefaultTimeout)
             if not (may_wait_longer and downloads.has_advanced(fetch_app_states(marathon, [move.app]).values())):
                 break
