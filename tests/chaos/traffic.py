@@ -102,6 +102,10 @@ def to_ask(tasks: Iterable[Mapping[str, Any]], addresses: Mapping[str, str], bef
     """
     found = {}
     for task in tasks:
+        # An unreachable task stays listed, with the result of its last health check.
+        if task["state"] != "TASK_RUNNING":
+            continue
+
         url = f"http://{addresses[task['host']]}:{task['ports'][0]}/"
         results = [result["alive"] for result in task.get("healthCheckResults") or () if result]
         if all(results) if results else url in before:

@@ -78,7 +78,7 @@ def test_requests_are_distinguished() -> None:
 def test_who_is_asked() -> None:
     def task(port: int, *alive: bool | None) -> dict[str, Any]:
         results = [None if each is None else {"alive": each} for each in alive]
-        return {"host": "h4", "ports": [port], "healthCheckResults": results}
+        return {"host": "h4", "state": "TASK_RUNNING", "ports": [port], "healthCheckResults": results}
 
     def asked(*before: str) -> set[str]:
         return set(to_ask([task(1, True), task(2, False), task(3), task(4, None)], {"h4": "10.0.0.4"}, before))
@@ -88,6 +88,11 @@ def test_who_is_asked() -> None:
         "http://10.0.0.4:1/",
         "http://10.0.0.4:3/",
     }
+
+
+def test_an_unreachable_task_gets_no_requests() -> None:
+    task = {"host": "h4", "state": "TASK_UNREACHABLE", "ports": [1], "healthCheckResults": [{"alive": True}]}
+    assert to_ask([task], {"h4": "10.0.0.4"}, before=["http://10.0.0.4:1/"]) == {}
 
 
 def each_second() -> Callable[[], float]:
