@@ -17,6 +17,8 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.specs import is_pod
 from mesosctl.clients.state import AppState, Instance, TaskFailure
@@ -81,6 +83,8 @@ class FailureDetector:
         self._known_unserved = apps_with_unserved_urls
         self._awaited_ports = awaited_ports
         self._only_crashes = only_crashes
+        self._clock = clock
+        self._began = clock()
         self._observer = _SymptomObserver(definitions, clock)
 
     def check(self, snapshot: Snapshot) -> dict[str, float]:
@@ -100,6 +104,7 @@ class FailureDetector:
 
             reported_symptoms = app.diagnosis.symptoms if app.diagnosis else None
             symptoms = derived_symptoms[id] if reported_symptoms is None else reported_symptoms
+            symptoms = tuple(map(self._discount_earlier_refusals, symptoms))
             if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
@@ -117,6 +122,15 @@ class FailureDetector:
                     compute_seconds_left(symptom, patience=self._patience, grace=grace) for symptom in symptoms
                 )
         return seconds_left
+
+    def _discount_earlier_refusals(self, symptom: Symptom) -> Symptom:
+        """Return the symptom, but count a replacement's closed port only from the start of this command.
+
+        The user may have just repaired the app, and Marathon seldom probes a port that has been closed for long.
+        """
+        if symptom.kind != SymptomKind.PORT:
+            return symptom
+        return replace(symptom, seconds=min(symptom.seconds, self._clock() - self._began))
 
     def list_blocking_urls(self, app: AppState) -> list[AppUrl]:
         """Return the app's URLs that are not served, and that keep its release from succeeding.

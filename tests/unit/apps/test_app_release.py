@@ -165,6 +165,10 @@ class TestJudgement:
         scenes = [app(lastTaskFailure=failed(LATER) | {"taskId": name}) for name in "aabbc"]
         assert (seconds_until_failure(*scenes[:-1]), seconds_until_failure(*scenes)) == (None, 4)
 
+    def test_a_release_that_is_already_stuck_gets_its_time_to_open_a_port_again(self) -> None:
+        symptom = {"kind": "port", "reason": "it refuses connections", "seconds": 900, "startSeconds": 60}
+        assert seconds_until_failure(app(task(), diagnosis=diagnosis(symptoms=[symptom]))) == 75
+
     def test_an_instance_may_wait_while_another_one_makes_room(self) -> None:
         queue = (waiting(("InsufficientMemory", 1, 1)),)
         assert seconds_until_failure(app(), queue=queue) == 15
