@@ -112,7 +112,8 @@ def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
 
 
 def _describe_instance_count(count: int, move: Move) -> str:
-    return "its only instance" if move.instances == 1 else f"{count} of {move.instances} instances"
+    total = max(move.instances, len(move.tasks))
+    return "its only instance" if total == 1 else f"{count} of {total} instances"
 
 
 def describe_unmovable_tasks(plan: Moves) -> Iterator[str]:
