@@ -183,8 +183,8 @@ def test_a_drain_without_room_kills_nothing_and_can_be_continued(operator):
     assert A1 not in operator.running().values()
 
 
-@pytest.mark.slow
-def test_an_app_without_checks_stays_until_its_replacement_listens_also_after_a_failover(operator):
+def start_app_whose_replacement_hangs(operator):
+    """Run /web on a1. Return its task's id, and the missing file without which later tasks do not listen."""
     marathon, may_listen = operator.marathon, operator.site.folder / "may-listen"
     may_listen.touch()
     serve = f"until [ -e {may_listen} ]; do sleep 0.1; done; exec {sys.executable} -S -m http.server $PORT0"
@@ -192,6 +192,30 @@ def test_an_app_without_checks_stays_until_its_replacement_listens_also_after_a_
     marathon.until(lambda: marathon.get("/v2/overview/ports?id=/web").json["ports"][0]["state"] == "open")
     (old,) = operator.running()
     may_listen.unlink()
+    return old, may_listen
+
+
+@pytest.mark.slow
+def test_a_failed_release_does_not_let_a_stuck_drain_kill_the_instance_that_serves(operator):
+    old, may_listen = start_app_whose_replacement_hangs(operator)
+    operator("drain a1 -y --timeout 3", ExitCode.FAILED)
+    operator("app restart web --force --stable 1 --timeout 10", ExitCode.FAILED)
+    operator.marathon.until_deployed()
+
+    failed = operator("drain a1 -y --timeout 3", ExitCode.FAILED)
+    assert "has not opened the port" in failed["error"]["message"]
+    assert old in operator.running()
+
+    may_listen.touch()
+    operator("drain a1 -y")
+    assert old not in operator.running()
+    assert operator.instances() == {"/web": 1}
+
+
+@pytest.mark.slow
+def test_an_app_without_checks_stays_until_its_replacement_listens_also_after_a_failover(operator):
+    marathon = operator.marathon
+    old, may_listen = start_app_whose_replacement_hangs(operator)
 
     def is_waiting_for_port():
         diagnoses = marathon.get("/v2/diagnoses?id=/web").json.get("diagnoses", ())
@@ -210,6 +234,21 @@ def test_an_app_without_checks_stays_until_its_replacement_listens_also_after_a_
     operator("drain a1 -y")
     assert old not in operator.running()
     assert operator.instances() == {"/web": 1}
+
+
+@pytest.mark.slow
+def test_the_advice_for_an_app_that_waits_for_its_predecessor_ends_the_drain(operator):
+    marathon = operator.marathon
+    serve = f"exec flock {operator.site.folder}/lock {sys.executable} -S -m http.server $PORT0"
+    operator.only_on_a1(sleeper("web", cmd=serve, mem=64))
+    marathon.until(lambda: marathon.get("/v2/overview/ports?id=/web").json["ports"][0]["state"] == "open")
+
+    advice = operator("drain a1 -y", ExitCode.FAILED)["error"]["fix"]
+    operator(advice.rpartition("mesosctl ")[2])
+    operator("drain a1 -y")
+    marathon.until_deployed()
+    assert operator.instances() == {"/web": 1}
+    assert A1 not in operator.running().values()
 
 
 def test_a_cluster_without_marathon(operator):

@@ -233,11 +233,7 @@ class Drain:
             if not (may_wait_longer and downloads.has_advanced(fetch_app_states(marathon, [move.app]).values())):
                 break
         if current is None:
-            reason = find_waiting(marathon.queue(), move.app) or _describe_progress(marathon, move.app)
-            raise DeploymentError(
-                f"{move.app} has no replacement after {self._timeout:g} s: {reason}",
-                fix=f"make room on other agents or repair the app, then {self._retry_advice}",
-            )
+            raise self._make_timeout_error(marathon, move.app)
 
         # If someone else has scaled the app meanwhile, leave its tasks alone.
         is_still_scaled_up = move.app in self._read_original_counts(current)
@@ -245,13 +241,34 @@ class Drain:
         if old_tasks := [instance.task for instance in remaining if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old_tasks)
 
+    def _make_timeout_error(self, marathon: MarathonClient, id: str) -> DeploymentError:
+        if obstacle := find_waiting(marathon.queue(), id):
+            return DeploymentError(
+                f"{id} has no replacement after {self._timeout:g} s: {obstacle}",
+                fix=f"make room on other agents or repair the app, then {self._retry_advice}",
+            )
+        return DeploymentError(
+            f"the replacement of {id} is not ready after {self._timeout:g} s: {_describe_progress(marathon, id)}",
+            fix=self._advise_repair(id),
+        )
+
+    def _advise_repair(self, id: str) -> str:
+        return (
+            f"see why with `mesosctl app logs {id}`, repair the cause, and run this again.\n"
+            f"  To change the app's definition, first cancel the drain: mesosctl undrain {self._host.name}"
+        )
+
     def _has_working_replacements(
         self, marathon: MarathonClient, agent: Agent, move: Move, current: Workloads, *, waiting_since: float
     ) -> bool:
         """Return whether an app's old tasks may be killed. Raise DeploymentError if a new port stays closed."""
         if not _is_replaced(agent, move, current):
             return False
-        if move.app not in current or not current[move.app].deployments:
+        if move.app not in current:
+            return True
+        if _list_warnings(marathon, move.app, WarningCode.PORT_UNOPENED):
+            return False
+        if not current[move.app].deployments:
             return True
 
         # The startup check may still be running. Only the app's diagnosis tells, which `current` does not include.
@@ -265,9 +282,10 @@ class Drain:
         if failure and monotonic() - waiting_since >= failure.symptom.start_seconds:
             raise DeploymentError(
                 f"the replacement of {move.app} {failure.message}\n  Its instances on {self._host.name} keep running.",
-                fix=f"see why with `mesosctl app logs {move.app}`. If it only starts slowly, add a health check. If it "
-                f"can listen only after the old instance has stopped, kill that one with `mesosctl app kill`. "
-                f"Then {self._retry_advice}",
+                fix=f"{self._advise_repair(move.app)}\n"
+                "  An app that only starts slowly needs a health check.\n"
+                "  If it can listen only after the old instance has stopped, interrupt it before you run this again: "
+                f"mesosctl app kill {move.app} {agent.hostname}",
             )
         return _is_replaced(agent, move, diagnosed)
 
@@ -366,6 +384,8 @@ def _list_warnings(marathon: MarathonClient, id: str, code: WarningCode) -> list
 
 def _describe_progress(marathon: MarathonClient, id: str) -> str:
     """Return why an app's replacements are not ready, although all of them have been launched."""
+    if unopened := _list_warnings(marathon, id, WarningCode.PORT_UNOPENED):
+        return unopened[0].message
     app = fetch_app_states(marathon, [id]).get(id)
     return app.progress if app and app.progress and not app.has_health_checks else "it is not healthy yet"
 

@@ -260,6 +260,61 @@ def test_added_instances_are_checked_only_in_a_move(is_move, starting):
     assert len(site.routed) == 2 - starting
 
 
+def make_stuck_move(**fields):
+    """Return a site on which only the original task listens, that task's id, and the deployment of the move."""
+    site = Site(**fields)
+    (original,) = site.list_tasks("v1")
+    site.answers = {"v1": REFUSED, "v2": REFUSED, original: OPEN}
+    move = site.release(StartupCheck(is_move=True), instances=2)
+    site.run(20)
+    return site, original, move
+
+
+def list_port_warnings(site):
+    return [warning.code for warning in site.marathon.startup.warn_of_unopened_port(site.running("/web"))]
+
+
+@pytest.mark.parametrize("selection", ["YOUNGEST_FIRST", "OLDEST_FIRST"])
+@pytest.mark.parametrize(
+    "change",
+    [{}, {"instances": 1}, {"instances": 1, "healthChecks": [{"protocol": "TCP"}]}],
+    ids=["restart", "original count", "health check"],
+)
+def test_failed_releases_during_a_stuck_move_keep_the_instance_that_serves(change, selection):
+    site, original, _ = make_stuck_move(killSelection=selection)
+    assert list_port_warnings(site) == []
+
+    for _ in range(2):
+        release = site.release(cmd="v2", **change)
+        site.run(30)
+        assert site.list_tasks("v1") == [original]
+
+        site.marathon.cancel(release.id)
+        site.run(30)
+        assert (site.commands, site.marathon.deployments) == (["v1", "v1"], [])
+        assert list_port_warnings(site) == ["port-unopened"]
+
+    site.answers["v1"] = OPEN
+    site.run(5)
+    assert list_port_warnings(site) == []
+
+
+@pytest.mark.parametrize("ending", ["undrain", "cancel"])
+def test_ending_a_stuck_move_stops_the_instance_that_does_not_listen(ending):
+    site, original, move = make_stuck_move(killSelection="OLDEST_FIRST")
+    if ending == "cancel":
+        site.marathon.cancel(move.id)
+    else:
+        site.release(None, instances=1)
+    site.run(5)
+    assert site.list_tasks("v1") == [original]
+
+    # From now on, an instance that does not listen is a standby again.
+    site.release(None, instances=2)
+    site.run(5)
+    assert list_port_warnings(site) == []
+
+
 def test_the_check_is_stored_as_one_more_optional_field():
     deployment = Site().release(StartupCheck(stable_seconds=7), cmd="v2")
     stored = encode_value(to_stored_deployment(deployment))

@@ -50,6 +50,7 @@ def app(places, *constraints, **fields):
 def marathon(*apps, pods=(), deployments=()):
     return SimpleNamespace(
         url="http://marathon",
+        overview=lambda id: None,
         apps=lambda embed: [AppOrPod(msgspec.convert(app, AppAnswer), app) for app in apps],
         pods=lambda: [AppOrPod(msgspec.convert(pod, PodAnswer), pod) for pod in pods],
         deployments=lambda: [msgspec.convert({"id": "d", **running}, DeploymentAnswer) for running in deployments],

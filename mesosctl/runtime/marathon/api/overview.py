@@ -60,6 +60,7 @@ class OverviewRoutes:
             *_warn_of_rolled_back_secrets(marathon, spec),
             *list_task_warnings(marathon, spec),
             *marathon.startup.list_warnings(spec.id),
+            *marathon.startup.warn_of_unopened_port(marathon.instances(spec.id)),
             *list_image_warnings(marathon, spec),
         )
 

@@ -22,6 +22,7 @@ from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe, list_port_identities
 from mesosctl.runtime.marathon.core.reconciler import DesiredState
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.runtime.marathon.core.unfinished_moves import UnfinishedMoves
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import PortState, find_successor_port
@@ -82,6 +83,7 @@ class StartupChecks:
         self._crashes = crashes
         self._reconcile = reconcile
         self._checks: dict[str, _Check] = {}
+        self._moves = UnfinishedMoves(ports)
         self._warnings: dict[str, AppWarning] = {}
 
     def __contains__(self, app_id: str) -> bool:
@@ -92,6 +94,7 @@ class StartupChecks:
 
         `seconds_connected` is how long Marathon has been connected to the master.
         """
+        self._moves.review(desired, filter(_is_running, instances))
         check = self._find_or_begin(desired, instances)
         if check is None:
             return
@@ -104,6 +107,8 @@ class StartupChecks:
         self._survey_old_ports(check, {instance.task_id for instance in old})
         if not check.is_surveying:
             self._probe_replacements(check, replacements)
+        if old and check.required_ports and not desired.replace:
+            self._moves.record(desired, check.required_ports)
 
         pause = _RECHECK_SECONDS
         if replacements and desired.startup_check and not check.is_stable:
@@ -142,7 +147,9 @@ class StartupChecks:
         return self.find_wait(instance) is WaitsFor.PORT and self._checks[instance.app_id].has_old
 
     def is_broken(self, instance: Instance) -> bool:
-        """Return whether this is an old instance that cannot be serving, so that it is not worth keeping."""
+        """Return whether an earlier release or a move left this instance, and it cannot be serving."""
+        if self._moves.find_unopened_port(instance) is not None:
+            return True
         check = self._checks.get(instance.app_id)
         return check is not None and config_version(instance.app) in check.broken_configurations
 
@@ -158,6 +165,17 @@ class StartupChecks:
         """Return a warning if the app's latest check had to go on without an answer from a port."""
         return [self._warnings[app_id]] if app_id in self._warnings else []
 
+    def warn_of_unopened_port(self, instances: Sequence[Instance]) -> list[AppWarning]:
+        """Return a warning if an instance that a move has added does not listen, and no check waits for it."""
+        for instance in filter(_is_running, instances):
+            index = self._moves.find_unopened_port(instance)
+            if index is not None and instance.agent and not self.find_wait(instance):
+                port = port_field(instance.app, index)
+                message = f"the instance that a drain added on {instance.agent.host} has not opened the port {port}"
+                fix = "repair the app or that host, or cancel the drain with `mesosctl undrain HOST`"
+                return [AppWarning(code=WarningCode.PORT_UNOPENED, message=message, fix=fix)]
+        return []
+
     def _find_or_begin(self, desired: DesiredState, instances: Sequence[Instance]) -> _Check | None:
         """Return the check that belongs to the app's current deployment, or None if the app needs none."""
         app = desired.app
@@ -172,7 +190,8 @@ class StartupChecks:
             if not old:
                 return None
             # An instance in a crash loop is often still starting, so its ports would look unused.
-            check.samples = _draw_samples([instance for instance in old if not self._is_crashing(instance)])
+            working = [instance for instance in old if not (self._is_crashing(instance) or self.is_broken(instance))]
+            check.samples = _draw_samples(working)
             self._warnings.pop(app.id, None)
 
         self._checks[app.id] = check

@@ -151,6 +151,8 @@ class WarningCode(StrEnum):
     """The ingress or a VIP on a live host routes only to tasks that have been replaced."""
     PORT_UNANSWERED = "port-unanswered"
     """The startup check went on without knowing whether the new instances listen."""
+    PORT_UNOPENED = "port-unopened"
+    """An instance that a drain has added does not listen, and the drain's deployment was overridden."""
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"
