@@ -284,8 +284,8 @@ class Drain:
                 f"the replacement of {move.app} {failure.message}\n  Its instances on {self._host.name} keep running.",
                 fix=f"{self._advise_repair(move.app)}\n"
                 "  An app that only starts slowly needs a health check.\n"
-                "  If it can listen only after the old instance has stopped, interrupt it before you run this again: "
-                f"mesosctl app kill {move.app} {agent.hostname}",
+                "  If it can listen only after the old instance has stopped, an outage is unavoidable. "
+                f"In that case, first run: mesosctl app kill {move.app} {agent.hostname}",
             )
         return _is_replaced(agent, move, diagnosed)
 
