@@ -17,8 +17,8 @@ from tests.conftest import LabFactory
 from tests.helpers.sites import bystanders
 
 # The commit from which the tests upgrade a cluster, and its version.
-LAST_RELEASE = "ae6eb365"
-LAST_VERSION = "0.7.0"
+LAST_RELEASE = "c6df0233"
+LAST_VERSION = "0.8.0"
 
 
 @contextmanager

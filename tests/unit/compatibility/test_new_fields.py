@@ -15,9 +15,7 @@ from tests.unit.compatibility.stored_names import outline
 RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
 DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")
 
-USERS: dict[str, Listing] = {
-    "marathon:job:.run.timeoutSeconds?": Listing(jobs=[{"id": "dump", "run": {"timeoutSeconds": 60}}]),
-}
+USERS: dict[str, Listing] = {}
 """For each field that is new, something that uses it."""
 
 
@@ -47,6 +45,11 @@ def test_a_rollback_to_0_4_names_who_gives_a_check_a_host(user: Listing) -> None
     assert [group.ids for group in find_affected_apps(user, missing_features={"hostnames"}, keeps_names=True)] == [
         ["/a"]
     ]
+
+
+def test_a_rollback_to_0_7_names_the_jobs_with_a_time_limit() -> None:
+    user = Listing(jobs=[{"id": "dump", "run": {"timeoutSeconds": 60}}])
+    assert find_affected_apps(user, missing_features={"job_timeouts"}, keeps_names=True)
 
 
 def test_a_rollback_names_who_is_still_growing() -> None:
