@@ -288,15 +288,19 @@ def test_a_text_that_names_every_host_is_made_once() -> None:
         assert cluster.hosts[-1].address not in file.content, file.path
 
 
-def test_the_resources_of_a_host_take_little_work() -> None:
-    """A hundred hosts must not cost seconds before the first is contacted."""
-    cluster = load("guide")
-    many = tuple(dataclasses.replace(cluster.hosts[4], name=f"n{i}", address=f"10.0.1.{i}") for i in range(95))
-    cluster = dataclasses.replace(cluster, hosts=(*cluster.hosts, *many))
-    facts = make_typical_facts("debian")
+def count_calls_per_host(host_count: int) -> float:
+    cluster, facts = load("guide"), make_typical_facts("debian")
+    numbers = range(host_count - len(cluster.hosts))
+    agents = [dataclasses.replace(cluster.hosts[4], name=f"n{i}", address=f"10.0.1.{i}") for i in numbers]
+    cluster = dataclasses.replace(cluster, hosts=(*cluster.hosts, *agents))
 
     def render() -> object:
         return [resources_of(stage, cluster, host, facts) for host in cluster.hosts for stage in STAGES]
 
     render()  # compiles the templates
-    assert count_own_calls(render) / len(cluster.hosts) < 1220
+    return count_own_calls(render) / host_count
+
+
+def test_the_work_for_a_host_does_not_grow_with_the_cluster() -> None:
+    """A loop over all hosts in each host's resources would add at least 100 calls."""
+    assert count_calls_per_host(200) < count_calls_per_host(100) + 50
