@@ -9,6 +9,8 @@ a CPU architecture and a C library. A bundle is laid out like an installation pr
     etc/mesos/    templates of configuration files
     lib/mesosctl/ a virtual environment for the host's Python, with the runtime and its dependencies
 
+Two more files describe the bundle itself: `CONTENTS_FILE` and `SOURCES_FILE`.
+
 A bundle needs nothing from the host but Python, and works wherever it is unpacked. Packing the same content always
 gives the same bytes, so the archive's SHA-256 digest identifies a build.
 
@@ -23,6 +25,7 @@ import functools
 import gzip
 import hashlib
 import io
+import itertools
 import os
 import tarfile
 import tempfile
@@ -38,13 +41,13 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Bundle, Platform
+from mesosctl.model.distribution import Bundle, Platform, parse_libraries
 from mesosctl.support.atomic_files import write_atomically
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
-FORMAT = "3"
+FORMAT = "4"
 """The version of the archive's format. Changing it invalidates the cached archives."""
 MAX_CACHED_BUNDLES = 4
 """The number of archives that the cache keeps."""
@@ -52,6 +55,10 @@ COMPRESSION = 4
 """gzip's compression level. The default level would save only 4 % more, but take twice as long while all hosts wait."""
 MTIME = 315532800
 """The modification time of every file in the archive: 1980-01-01."""
+CONTENTS_FILE = ".mesosctl-contents"
+"""The list of a bundle's other files, by which a host notices that one is missing."""
+SOURCES_FILE = ".mesosctl-sources"
+"""The file that has `Bundle.sources`, by which every installation of a release recognizes the others' bundles."""
 
 LAUNCHERS = {
     **{program.path: program.module for program in runtime_programs.ALL},
@@ -131,7 +138,7 @@ def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = No
                 if _is_intact(cached):
                     # The mark's modification time records the last use, for `_evict_old_bundles`.
                     os.utime(mark)
-                    return Bundle(cached, cached.name.removesuffix(".tar.gz"), __version__)
+                    return _read_bundle(cached)
 
             if dependencies.installed_fits(platform):
                 packages = list(dependencies.resolve_dependencies(platform).found.values())
@@ -147,7 +154,25 @@ def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = No
             _evict_old_bundles(folder)
         except OSError as error:
             raise MesosctlError(f"the runtime cannot be packed: {error}", where=str(folder)) from None
-    return Bundle(path, digest, __version__)
+    return _read_bundle(path)
+
+
+def _read_bundle(path: Path) -> Bundle:
+    """Return the description of a cached archive, which may have been packed on another machine."""
+    texts = {}
+    with tarfile.open(path) as archive:
+        # The members are sorted, so these two come first, and the rest need not be decompressed.
+        for member in itertools.islice(archive, 2):
+            if file := archive.extractfile(member):
+                texts[member.name.removeprefix(f"{_ROOT}/")] = file.read().decode()
+
+    return Bundle(
+        path,
+        sha256=path.name.removesuffix(".tar.gz"),
+        version=__version__,
+        sources=texts.get(SOURCES_FILE, "").strip(),
+        libraries=parse_libraries(texts.get(CONTENTS_FILE, "").splitlines()),
+    )
 
 
 def _is_intact(archive: Path) -> bool:
@@ -190,10 +215,6 @@ def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) 
         f"{environment}/pyvenv.cfg": ArchiveEntry(f"home = {home}\ninclude-system-site-packages = false\n".encode()),
         f"{environment}/bin/python3": ArchiveEntry(link=platform.interpreter),
         **{path: ArchiveEntry(link=target) for path, target in LINKS.items()},
-        **{
-            f"{site}/{path}": ArchiveEntry(source.read_bytes(), executable=".so" in source.suffixes)
-            for path, source in packages.items()
-        },
     }
 
     for path, file in _list_runtime_files():
@@ -204,7 +225,21 @@ def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) 
     for path, module in LAUNCHERS.items():
         launcher = LAUNCHER_TEMPLATE.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))
         content[path] = ArchiveEntry(launcher.encode(), executable=True)
+
+    content[SOURCES_FILE] = ArchiveEntry(f"{_hash_sources(platform, content)}\n".encode())
+    for package_path, source in packages.items():
+        content[f"{site}/{package_path}"] = ArchiveEntry(source.read_bytes(), executable=".so" in source.suffixes)
+
+    content[CONTENTS_FILE] = ArchiveEntry("".join(f"{path}\n" for path in sorted(content)).encode())
     return content
+
+
+def _hash_sources(platform: Platform, content: Mapping[str, ArchiveEntry]) -> str:
+    """Return a checksum of mesosctl's own files that is the same on every control machine."""
+    digest = hashlib.sha256(platform.architecture.encode())
+    for path, entry in sorted(content.items()):
+        digest.update(f"{path} {entry.executable} {entry.link} {len(entry.content)}\n".encode() + entry.content)
+    return digest.hexdigest()
 
 
 def pack(content: Mapping[str, ArchiveEntry]) -> bytes:

@@ -36,6 +36,7 @@ from mesosctl.facts import (
     proxy_overrides,
     record,
     root_login,
+    runtime,
     ssh,
     zookeeper,
 )
@@ -76,7 +77,7 @@ TOPICS = {
 Each module has a script of the same name, such as `docker.sh`. The module's function `variables` returns the values for
 that script.
 """
-_FINAL_SCRIPTS = ("identity", "authorities", "record")
+_FINAL_SCRIPTS = ("runtime", "identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
 _BUILDING = threading.Lock()
 """All hosts' threads begin at once. Without this lock, each would read and prepare the scripts that they all share."""
@@ -265,6 +266,8 @@ class FactsReader(PrintedValues):
             files=accounts.read_files(self),
             uploads=frozenset(self.all("upload")),
             releases=frozenset(self.pairs("release")),
+            incomplete_releases=frozenset(path for path, _ in self.pairs("incomplete_release")),
+            runtimes=runtime.read(self),
             upgrading=bool(self.first("upgrading")),
             can_roll_back=bool(self.first("can_roll_back")),
             enabled=frozenset(self.all("enabled")),

@@ -74,5 +74,5 @@ def get_upload_path(archive: Archive) -> str:
 
 def _has_archive(archive: Archive, facts: Facts) -> bool:
     is_uploaded = archive.sha256 in facts.uploads
-    is_unpacked = (archive.path, archive.sha256) in facts.releases
+    is_unpacked = (archive.path, archive.sha256) in facts.releases and archive.path not in facts.incomplete_releases
     return is_uploaded or is_unpacked

@@ -22,6 +22,7 @@ from mesosctl.facts.proxy import ProxyFacts, ProxyFiles
 from mesosctl.facts.proxy_overrides import OverrideFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.root_login import RootLogin
+from mesosctl.facts.runtime import InstalledRuntime
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model.user_account import USUAL_ROOT, UserAccount
@@ -175,6 +176,10 @@ class Facts:
     """The SHA-256 of each archive that mesosctl has already uploaded to the host."""
     releases: frozenset[tuple[str, str]] = frozenset()
     """The path and the SHA-256 of each archive that mesosctl has already unpacked on the host."""
+    incomplete_releases: frozenset[str] = frozenset()
+    """The paths of the unpacked runtimes that lack a file."""
+    runtimes: Mapping[str, InstalledRuntime] = field(default_factory=dict)
+    """The builds in use, by the path of the symlink that points to each."""
     upgrading: bool = False
     """Whether `mesosctl upgrade` has begun, and has not reached all hosts yet."""
     can_roll_back: bool = False

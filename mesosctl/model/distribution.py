@@ -8,7 +8,7 @@ whether a cluster's Mesos has a feature, call `cluster.can(...)` with a `Capabil
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import field
 from enum import Enum, auto
 from pathlib import Path
@@ -158,6 +158,17 @@ class Platform:
     """`glibc 2.36`, or `musl`."""
 
 
+Libraries = frozenset[tuple[str, str]]
+"""The name and the version of each Python package that a build of the runtime contains."""
+
+
+def parse_libraries(paths: Iterable[str]) -> Libraries:
+    """Return the libraries whose metadata folders, such as `idna-3.10.dist-info`, occur in these paths."""
+    folders = {part for path in paths for part in path.split("/") if part.endswith(".dist-info")}
+    split_names = (folder.removesuffix(".dist-info").rpartition("-") for folder in folders)
+    return frozenset((name.lower(), version) for name, _, version in split_names)
+
+
 @frozen()
 class Bundle:
     """A release of Mesos that is ready to be sent to hosts, as a tarball on the machine that runs mesosctl."""
@@ -165,6 +176,9 @@ class Bundle:
     path: Path
     sha256: str
     version: str = ""
+    sources: str = ""
+    """For the bundled runtime, a checksum of everything but the libraries. It covers the choice of Python too."""
+    libraries: Libraries = frozenset()
 
     @property
     def name(self) -> str:

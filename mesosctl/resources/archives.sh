@@ -7,7 +7,7 @@ archive() {
 
 	_has=
 	[ ! -f "$_archive_path/.mesosctl-archive" ] || is_emptied "$_archive_path" || read -r _has <"$_archive_path/.mesosctl-archive"
-	if [ "$_has" = "$_archive_sum" ]; then
+	if [ "$_has" = "$_archive_sum" ] && ! lacks_file "$_archive_path"; then
 		[ -n "${only_restarts-}" ] || note_edits "$1" "$_archive_path"
 		say "$1" ok
 		return
@@ -70,6 +70,26 @@ replace_unpacked() {
 # is_emptied FOLDER: whether a power cut has taken the content of what was unpacked. Up to 0.5, only the marker was synced.
 # The fingerprint is written after all other files, so it is among those that are lost. facts/host.sh asks the same.
 is_emptied() { [ -f "$1/.mesosctl-files" ] && ! read -r _unpacked <"$1/.mesosctl-files"; }
+
+# lacks_file FOLDER: whether a file of the bundled runtime is missing. Sets _lacking to the first one. Other archives have no
+# list of their contents, and an administrator may have good reasons to delete one of ZooKeeper's jars.
+lacks_file() {
+	_lacking=
+	if [ -s "$1/.mesosctl-contents" ]; then
+		# `read` would make a system call for each byte of the list.
+		_lacking=$(
+			cd "$1" || exit
+			set -f
+			IFS=$nl
+			for _listed in $(cat .mesosctl-contents); do
+				[ -e "$_listed" ] || [ -L "$_listed" ] || { printf %s "$_listed"; break; }
+			done
+		)
+	elif [ -f "$1/.mesosctl-sources" ]; then
+		_lacking=.mesosctl-contents
+	fi
+	[ -n "$_lacking" ]
+}
 
 # fingerprint FOLDER: a checksum of the names, sizes, modes, owners and times of what an archive brought. Reading the
 # content would take too long for every run. Without TZ, find would look at /etc/localtime again for each file.

@@ -123,6 +123,8 @@ class HostStatus:
     """The release of Mesos that is installed, `VERSION-BUILD`; "" if mesosctl has installed none."""
     version: str = ""
     """The version of that release. If the host runs mesosctl's own Mesos, this is the version of mesosctl."""
+    former_release: str = ""
+    """The `release` that is kept for a rollback."""
     former_version: str = ""
     """The version that `rollback` would restore, "" if there is no upgrade to undo."""
     upgrading: bool = False

@@ -29,7 +29,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
-from mesosctl.tasks.mesos.package import find_runtime_version
+from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.sections.ingress import Ingress
@@ -57,10 +57,6 @@ class FileComparison:
 
 def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, FileComparison]:
     """Compare the managed files of these hosts with the inventory, and return the results by host name."""
-    if missing := _find_missing_references(cluster):
-        omission = f"the files cannot be rendered without {', '.join(missing)}"
-        return {host.name: FileComparison(omission=omission) for host in hosts}
-
     limit = Limit(hosts=tuple(hosts), stages=None)
     context = ClusterReader(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
 
@@ -102,11 +98,21 @@ def _compare_hosts(context: ClusterReader) -> dict[str, FileComparison]:
 
     if comparable := [host for host in context.limit.hosts if host.name not in comparisons]:
         comparisons |= _compare_by_dry_run(context.on(*comparable))
+
+    # The runtime lists its own files, so this needs neither secrets nor the same libraries on this machine.
+    for name in comparisons.keys() & context.facts.keys():
+        runtime = find_installed_runtime(context.cluster, context.facts[name])
+        if runtime and runtime.missing_file:
+            differences = (f"{runtime.missing_file} (missing)", *comparisons[name].differences)
+            comparisons[name] = replace(comparisons[name], differences=differences)
     return comparisons
 
 
 def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
-    """Return a message if this machine lacks the cluster's certificates and passwords, and otherwise ""."""
+    """Return a message if this machine lacks certificates or passwords that the files contain, and otherwise ""."""
+    if missing := _find_missing_references(cluster):
+        return f"the files cannot be rendered without {', '.join(missing)}"
+
     trusted_cas_by_host = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
     problem = authority.check_machine_is_current(cluster, trusted_cas_by_host)
 

@@ -189,6 +189,11 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
             echo("\nNext: mesosctl verify", wrap=True)
 
 
+def _show_notes(plan: UpgradePlan) -> None:
+    for note, names_concerned in plan.notes.items():
+        echo(f"{host_list(names_concerned, width=60)}: {note}", wrap=True)
+
+
 def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
     """Print which versions will change, which services will restart, and which hosts are the canaries.
 
@@ -199,6 +204,7 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
         if not plan.report.failed:
             version_by_host = {name: host.version or "no version" for name, host in plan.before.items()}
             echo(f"All hosts are up to date: Mesos {versions_text(version_by_host)}", wrap=True)
+            _show_notes(plan)
         return
 
     resumes = any(host.upgrading for host in plan.before.values())
@@ -214,8 +220,7 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
     for service, names in restarts.items():
         echo(f"  {service} will restart on {host_list(names, width=60)}", wrap=True)
 
-    for note, names_concerned in plan.notes.items():
-        echo(f"{host_list(names_concerned, width=60)}: {note}", wrap=True)
+    _show_notes(plan)
     # Hosts keep only one previous version. If an earlier upgrade has not been finalized, this upgrade overwrites the
     # version that was kept for rolling back that earlier upgrade.
     if plan.finalizes_earlier:

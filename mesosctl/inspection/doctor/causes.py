@@ -37,6 +37,7 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
 from mesosctl.tasks.mesos.master import MastersHealth, MasterState
+from mesosctl.tasks.mesos.package import find_installed_runtime
 from mesosctl.tasks.monitoring.certificate_expiry import suggest_renewal_commands
 from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
@@ -97,6 +98,7 @@ def diagnose(
         *check_errors,
         *outdated_secrets,
         *_check_ensemble_members(cluster, facts),
+        *_find_incomplete_runtimes(cluster, facts),
         *_select_host_problems(status, _collect_hosts([*zookeeper_losses, *outdated_secrets]), check_errors),
         *certificate_causes,
         *_check_installed_certificates(certificates or {}, _collect_hosts(certificate_causes), now),
@@ -190,6 +192,14 @@ def _retitle_refused_login(error: Problem, status: ClusterStatus) -> Problem:
     refusing_hosts = {host.host for host in status.hosts if is_refused_login(host.failure)}
     is_refusal = error.id == "ssh" and refusing_hosts.issuperset(error.hosts)
     return replace(error, title="login refused") if is_refusal else error
+
+
+def _find_incomplete_runtimes(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    for name, host_facts in facts.items():
+        runtime = find_installed_runtime(cluster, host_facts)
+        if runtime and runtime.missing_file:
+            evidence = f"{runtime.missing_file} is missing"
+            yield Problem("not-installed", (name,), evidence, BOOTSTRAP, title="the runtime is incomplete")
 
 
 def _select_host_problems(

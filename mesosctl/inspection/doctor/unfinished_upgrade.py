@@ -30,6 +30,8 @@ def _find_unfinished_hosts(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, s
     replaced_versions = {
         host.former_version for host in hosts if host.upgrading and host.version != host.former_version
     }
+    # An upgrade of the libraries changes the build, but not the version.
+    replaced_builds = {host.former_release for host in hosts if host.upgrading and host.release != host.former_release}
     for host in hosts:
         running = [service.name for service in host.services if service.state == "active"]
         outdated = [name for name in running if name in host.awaiting_restart]
@@ -37,3 +39,5 @@ def _find_unfinished_hosts(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, s
             yield host.host, f"{', '.join(outdated)} must still restart to run the installed version"
         elif host.version in replaced_versions:
             yield host.host, f"the previous version, {host.version}, is still installed"
+        elif host.release and host.release in replaced_builds:
+            yield host.host, f"the previous build, {host.release}, is still installed"

@@ -308,6 +308,7 @@ def parse_host_status(answer: PrintedValues, host: Host, mask: Callable[[str], s
         standings={component.role: component.probe.read(answer) for component in components.list_components(host)},
         release=answer.first("release"),
         version=answer.first("version"),
+        former_release=answer.first("former_release"),
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
         upgrading=bool(answer.first("upgrading")),
         awaiting_restart=tuple(answer.all("awaiting_restart")),

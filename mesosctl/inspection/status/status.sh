@@ -24,6 +24,7 @@ elif [ -x "$prefix/sbin/mesos-master" ]; then
 	tell version "$(says "$prefix")"
 fi
 if [ -f "$S/former/paths" ]; then
+	tell former_release "$(readlink "$former_release")"
 	tell former "$([ ! -L "$former_release" ] || version "${release%/*}/$(readlink "$former_release")")"
 	[ -f "$S/former/complete" ] || tell upgrading 1
 fi

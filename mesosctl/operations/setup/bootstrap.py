@@ -26,7 +26,7 @@ from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import require_intact_data
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy, remaining_overrides
-from mesosctl.operations.upgrade import canary, implicit
+from mesosctl.operations.upgrade import canary, implicit, libraries
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
@@ -130,6 +130,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         if any(change.sets_proxy for change in plan.changes):
             remaining_overrides.warn_before_run(context, ask_hosts=context.shows_preview)
 
+        if _installs_software(context):
+            libraries.announce_repairs(context)
         may_upgrade = _installs_software(context) and implicit.may_be_due(context)
         if not may_upgrade:
             return super().preview(plan, context)
@@ -156,7 +158,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             )
             raise_if_failed(report, "then run this again")
 
-        if plan.upgrade or _has_unfinished_upgrade(context):
+        if plan.upgrade or implicit.completes_interrupted_upgrade(context):
             outcome = _apply_as_upgrade(plan, context)
         else:
             # The usual case, which continues in `workflow.run_steps`.
@@ -182,13 +184,6 @@ def _apply_as_upgrade(plan: BootstrapPlan, context: ClusterWriter) -> canary.Upg
     # version of an OS package.
     steps = [upgrade.keep_step(versions={}), *plan.steps]
     return canary.roll_out(context, plan.upgrade.before, plan.upgrade.canaries, steps, implicit=True)
-
-
-def _has_unfinished_upgrade(context: ClusterReader) -> bool:
-    """Return whether this run completes an interrupted upgrade. A run that skips some stages never does."""
-    if context.limit.stages is not None:
-        return False
-    return any(context.facts[host.name].upgrading for host in context.limit.hosts if host.name in context.facts)
 
 
 def _installs_software(context: ClusterReader) -> bool:

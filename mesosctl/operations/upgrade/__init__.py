@@ -5,6 +5,7 @@ During an upgrade, each host keeps the files of its previous version. They stay 
 
 - `forward.py` has the operations `upgrade` and `upgrade --finalize`, and `back.py` has `rollback`.
 - `implicit.py` plans the upgrade that a `bootstrap` makes when it finds another version on the hosts.
+- `libraries.py` decides which hosts get the control machine's Python libraries.
 - `canary.py` tries the new version on a few hosts first.
 - `steps.py` has the steps that all of these run, and `firewall_rules.py` those for the firewall.
 - `host_settings.py` plans the changes that wait until the upgrade is finalized.

@@ -29,6 +29,7 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.earlier_releases import controller_children
+from mesosctl.tasks.mesos.package import HOME, find_installed_runtime
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
@@ -76,6 +77,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         losses = [
             *_warn_of_lost_settings(cluster, former.missing_features),
             *_warn_of_reverted_credentials(former.changed_principals),
+            *_warn_of_unrestored_runtimes(context),
         ]
         losses_of_apps, affected_ids = _find_app_losses(context, former.missing_features)
         losses += losses_of_apps
@@ -194,6 +196,32 @@ def _warn_of_lost_settings(cluster: Cluster, missing_features: Collection[str]) 
         yield from _warn_of_ignored_keys({"tasks.volume_grace_period": cluster.tasks.volume_grace_period})
     if "limits" in missing_features:
         yield from _warn_of_lost_protections(cluster)
+
+
+def _warn_of_unrestored_runtimes(context: ClusterReader) -> Iterator[str]:
+    """Yield warnings about the hosts whose previous runtime is incomplete, or that were added after the upgrade."""
+    runtimes = {
+        name: runtime
+        for name, facts in context.facts.items()
+        if (runtime := find_installed_runtime(context.cluster, facts))
+    }
+    incomplete = [
+        name
+        for name, runtime in runtimes.items()
+        if f"{HOME}/{runtime.former_name}" in context.facts[name].incomplete_releases
+    ]
+    if incomplete:
+        yield (
+            f"files of the previous version are missing on {host_list(incomplete, 60)}: services may not start there "
+            "until you run `bootstrap` of the previous mesosctl"
+        )
+
+    undone = {runtime.name for runtime in runtimes.values() if runtime.former_name not in ("", runtime.name)}
+    if added := [name for name, runtime in runtimes.items() if runtime.name in undone and not runtime.former_name]:
+        yield (
+            f"there is no previous version on {host_list(added, 60)}, so the new one will stay there. To replace it, "
+            "run `upgrade --accept downgrade` of the previous mesosctl"
+        )
 
 
 def _warn_of_reverted_credentials(principals: Collection[str]) -> Iterator[str]:

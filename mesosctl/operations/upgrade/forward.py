@@ -20,7 +20,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Preco
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.upgrade import canary, choice, host_settings, package_versions
+from mesosctl.operations.upgrade import canary, choice, host_settings, libraries, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
@@ -60,10 +60,12 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         """
         packages = self._resolve_packages(context)
         before, _ = canary.gather_statuses(context)
-        steps = upgrade.upgrade_steps(packages)
+        context.check_steps(upgrade.upgrade_steps(packages))
+        library_plan = libraries.plan_libraries(context)
+        steps = upgrade.upgrade_steps(packages, library_plan.renewed_hosts)
         report = context.dry_run_steps(steps, diff=context.diff)
 
-        notes = choice.collect_warnings(packages)
+        notes = {**library_plan.notes, **choice.collect_warnings(packages)}
         for note, names in notes.items():
             for name in names:
                 report.hosts[name].notes.append(note)

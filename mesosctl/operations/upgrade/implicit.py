@@ -3,7 +3,7 @@
 `bootstrap` installs new versions after mesosctl itself was updated, or after a tarball in the inventory was changed.
 Like `mesosctl upgrade`, an implicit upgrade keeps the previous version for a rollback, and is tried on a few *canary*
 hosts first. But an implicit upgrade is never refused. If canaries cannot be used, the plan gives the reason, and all
-hosts are upgraded in one run.
+hosts are upgraded in one run. Other libraries alone are no new version; see `libraries.py`.
 
 In this module, a *release* is an unpacked archive that services run from. The facts that are gathered from each host
 have the path and the checksum of its releases.
@@ -19,13 +19,13 @@ from mesosctl.model.distribution import MesosTarball
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preconditions import require_spare_voter
-from mesosctl.operations.upgrade import canary
+from mesosctl.operations.upgrade import canary, libraries
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.mesos import logins, security
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
-from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
+from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE, bundled_release, find_installed_runtime
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
@@ -82,18 +82,18 @@ def may_be_due(context: ClusterReader) -> bool:
     if not installed or context.bundle:
         return bool(installed)
 
-    # Imported late, because the import would take a sixth of the start-up time of most commands.
-    from mesosctl.distribution import bundled
-
     try:
-        # `cluster.bundles` then has mesosctl's own Mesos, packed for each platform among the hosts.
-        cluster = bundled.attach_bundles(context.cluster, facts)
+        runtimes = libraries.compare_runtimes(context).values()
     except MesosctlError:
         # Do not raise the error here. The run reports it later, after the safety checks, which may give a better
         # explanation.
         return False
 
-    declared = {bundle.sha256 for bundle in cluster.bundles.values()}
+    if not all(runtime.is_same_release for runtime in runtimes):
+        return True
+
+    cluster = context.cluster
+    declared = {runtime.installed.sha256 for runtime in runtimes}
     if isinstance(cluster.distribution, MesosTarball):
         declared.add(cluster.distribution.sha256)
     declared |= {tarball.sha256 for host_facts in facts.values() if (tarball := zookeeper_release(cluster, host_facts))}
@@ -103,6 +103,12 @@ def may_be_due(context: ClusterReader) -> bool:
 def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
     """Return the plan for the upgrade within a bootstrap, or None if the bootstrap's dry run replaces no release."""
     pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
+    # A repair with other libraries changes the symlink too, but must leave the version for a rollback alone.
+    runtime_link = RESOURCE_BY_RELEASE_PATH[bundled_release(context.cluster)]
+    pending -= {
+        (name, runtime_link) for name, runtime in libraries.compare_runtimes(context).items() if runtime.needs_repair
+    }
+
     hosts_to_upgrade: list[Host] = []
     for host in context.limit.hosts:
         if host.name not in context.facts:
@@ -128,6 +134,21 @@ def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -
         other_changes=other_changes,
         finalizes_earlier=former.blocks([host.name for host in hosts_to_upgrade]),
     )
+
+
+def completes_interrupted_upgrade(context: ClusterReader) -> bool:
+    """Return whether a `bootstrap` that replaces no release does all that is left of an interrupted upgrade."""
+    is_upgrading = any(context.facts[host.name].upgrading for host in context.limit.hosts if host.name in context.facts)
+    if not is_upgrading or context.limit.stages is not None:
+        return False
+
+    # Some hosts may still wait for new libraries, which only `upgrade` installs. If their upgrade were marked as
+    # complete, that command would finalize it instead of continuing it.
+    runtimes = [
+        runtime for facts in context.facts.values() if (runtime := find_installed_runtime(context.cluster, facts))
+    ]
+    replaced = {runtime.former_name for runtime in runtimes if runtime.former_name != runtime.name}
+    return not any(runtime.name in replaced or runtime.missing_file for runtime in runtimes)
 
 
 def _describe_other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:

@@ -108,14 +108,17 @@ def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[R
     return [file for file in files if PROMETHEUS in file.notify or file.path.startswith(f"{PROMETHEUS_FOLDER}/")]
 
 
-def upgrade_steps(versions: Versions) -> list[Step]:
+def upgrade_steps(versions: Versions, renewed_hosts: Collection[str] = ()) -> list[Step]:
     """Return the steps of an upgrade: keep the present files, open ports, install, configure, and restart services.
 
     `versions` has the OS packages to change. Each package is installed in the step that restarts its service. The
-    earlier step installs only the other software.
+    earlier step installs only the other software. The `renewed_hosts` get this machine's build of the runtime even if
+    they have the same release.
     """
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        if host.name in renewed_hosts:
+            facts = replace(facts, runtimes={})  # so there is no build to keep
         declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
         # `notify` lists the services that use a package. If the list is not empty, the package is installed later, in
         # the step that restarts such a service.

@@ -49,7 +49,8 @@ IDS = (
         IdKind.REFUSAL,
         "downgrade",
         meaning="Your mesosctl is older than the cluster's bundled runtime, and the command would install its own "
-        "version. That version may lack features that your apps use, and may be unable to read the stored data.",
+        "version. That version may lack features that your apps use, and may be unable to read the stored data. "
+        "`upgrade` also refuses to install older libraries of the same version.",
         advice="Install the mesosctl that has the cluster's version. To undo an upgrade that is not finalized, run "
         "that version's `mesosctl rollback`. To downgrade anyway, make a backup and add `--accept downgrade`.",
     ),

@@ -92,7 +92,7 @@ IDS = (
     declare(
         IdKind.FAILURE,
         "not-installed",
-        meaning="The inventory gives the host a service that has not been installed there yet.",
+        meaning="The inventory gives the host a service that is not installed there yet, or that lacks a file.",
         advice="Run `mesosctl bootstrap` to install it.",
     ),
     declare(

@@ -13,9 +13,11 @@ from __future__ import annotations
 import functools
 import posixpath
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
+from mesosctl.facts.runtime import MARKER, InstalledRuntime
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, Clusterd, MesosKind, MesosTarball
 from mesosctl.model.purpose import Purpose, Topic
@@ -91,6 +93,16 @@ def bundled_release(cluster: Cluster) -> str:
     return MARATHON_RELEASE if _has_apache_programs(cluster) else CURRENT
 
 
+def find_bundle(cluster: Cluster, host: Host, facts: Facts) -> Bundle | None:
+    """Return the runtime that this machine has packed for a host's platform, or None if the host needs none."""
+    platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
+    return cluster.bundles.get(platform) if platform else None
+
+
+def find_installed_runtime(cluster: Cluster, facts: Facts) -> InstalledRuntime | None:
+    return facts.runtimes.get(bundled_release(cluster))
+
+
 def find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     """Return the version of the bundled runtime that a host uses, or "" if it has none."""
     current_link = bundled_release(cluster)
@@ -152,16 +164,14 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     which then runs only Marathon and the ingress.
     """
     source, services = cluster.distribution, runtime_programs.services_of(host)
-    platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
-    # The bundled runtime is packed once for each platform (CPU, libc and Python).
-    bundled_archive = cluster.bundles.get(platform) if platform else None
+    bundled_archive = find_bundle(cluster, host, facts)
     if source == "bundled":
-        return _install_bundled_release(bundled_archive, CURRENT, services) if bundled_archive else []
+        return _install_bundled_release(bundled_archive, CURRENT, services, facts) if bundled_archive else []
 
     programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
     bundled_services = tuple(program.service for program in programs if host.has(program.role))
     marathon_release = (
-        _install_bundled_release(bundled_archive, MARATHON_RELEASE, bundled_services) if bundled_archive else []
+        _install_bundled_release(bundled_archive, MARATHON_RELEASE, bundled_services, facts) if bundled_archive else []
     )
     if isinstance(source, MesosTarball):
         tarball = Bundle(locate_tarball(cluster, source.file), source.sha256, source.version)
@@ -214,25 +224,47 @@ def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [*desired, _link_release_part(MARATHON, home, is_unpacked=is_unpacked, must_exist=source == "bundled")]
 
 
-def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
-    """Return the resources that unpack a release of the bundled runtime, and compile its Python code to bytecode.
+def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...], facts: Facts) -> list[Resource]:
+    """Return the resources that install, keep or repair the bundled runtime.
 
-    The host compiles in the background, while mesosctl goes on with its next steps. Uploading bytecode instead would
-    make the release depend on the Python of the machine that runs mesosctl.
+    A host keeps a complete build of the same release, whichever libraries it has. Otherwise two control machines would
+    replace each other's runtime, and restart the cluster each time.
     """
+    installed = facts.runtimes.get(link)
+    if installed and installed.is_same_release(bundle) and not installed.missing_file:
+        # This machine may not have that archive, but a host that has unpacked it needs no upload.
+        bundle = Bundle(bundle.path.with_name(f"{installed.sha256}.tar.gz"), installed.sha256, bundle.version)
+    archive, symlink = _install_release(bundle, link, services)
+
+    # The host compiles the code in the background, while mesosctl goes on with its next steps. Uploading bytecode
+    # instead would make the release depend on the Python of the machine that runs mesosctl.
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
-    return _install_release(bundle, link, services, warm_up=precompile)
+    archive = replace(archive, warm_up=precompile)
+
+    if installed and installed.missing_file and installed.name == bundle.name:
+        # The symlink stays as it is, but a service may have failed to load the missing file.
+        return [replace(archive, notify=services), symlink]
+    if installed and not installed.sha256:
+        return [archive, _mark_for_removal(f"{HOME}/{installed.name}"), symlink]
+    return [archive, symlink]
 
 
-def _install_release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str = "") -> list[Resource]:
-    """Return the resources that unpack a release and point `link` to it.
+def _mark_for_removal(folder: str) -> Command:
+    """Return the resource that gives a replaced release an empty marker, without which it would never be deleted."""
+    marker = sh(f"{folder}/{MARKER}")
+    return Command(
+        name=f"marker of {folder}",
+        check=f"[ -f {marker} ] || [ ! -f {sh(folder)}/.mesosctl-files ]",
+        apply=f"touch {marker}",
+    )
 
-    `services` restart when the link changes. `warm_up` is a shell command that runs in the background after unpacking.
-    """
-    return [
-        Archive(source=bundle.path, sha256=bundle.sha256, path=f"{HOME}/{bundle.name}", warm_up=warm_up),
+
+def _install_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> tuple[Archive, Link]:
+    """Return the resources that unpack a release and point `link` to it. `services` restart when the link changes."""
+    return (
+        Archive(source=bundle.path, sha256=bundle.sha256, path=f"{HOME}/{bundle.name}"),
         Link(path=link, target=bundle.name, notify=services),
-    ]
+    )
 
 
 @functools.lru_cache(maxsize=8)
