@@ -24,6 +24,7 @@ from mesosctl.transport import TransportError
 from mesosctl.verify.accounts import look_up_account, look_up_login_account
 from mesosctl.verify.checks import check
 from mesosctl.verify.host_names import resolve_node_names
+from mesosctl.verify.pacing import pace_commands
 
 TITLE = "SSH"
 # The shell code below first collects ssh's options: the nodes' key, and the start scripts' SSH configuration if that
@@ -138,9 +139,9 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
     if KNOWN_HOSTS in cluster.unmanaged_files:
         pytest.skip(f"mesosctl does not install the hosts' keys, because unmanaged_files lists {KNOWN_HOSTS}")
 
-    # Run all logins in parallel. Only a failed login prints a line.
-    logins = "".join(f"log_in {shlex.join([other.name, other.address])} &\n" for other in cluster.hosts)
-    lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
+    # Only a failed login prints a line.
+    logins = [shlex.join(["log_in", other.name, other.address]) for other in cluster.hosts]
+    lines = [line for script in pace_commands(logins) for line in host.run(LOG_IN + script).stdout.splitlines()]
     failures = {name: (key_result, message) for name, key_result, message in (line.split(" ", 2) for line in lines)}
 
     # A host may be configured to deny root a session. Such a host causes the check to be skipped. Any other failed

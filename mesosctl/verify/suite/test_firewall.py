@@ -16,7 +16,9 @@ from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
+from mesosctl.verify.peer_ports import list_peer_ports_to_probe
 from mesosctl.verify.rounds import map_in_same_rounds
+from mesosctl.verify.suite.test_zookeeper import query_all_modes
 
 TITLE = "Firewall"
 
@@ -30,14 +32,14 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
     """No firewall keeps the host from the servers that it needs"""
     # Collect the ports that this host must reach, each with the role of the servers that listen on the port.
     ports = []
-    if node.has(Role.ZOOKEEPER):
-        ports += [(Role.ZOOKEEPER, cluster.zookeeper.peer_port), (Role.ZOOKEEPER, cluster.zookeeper.election_port)]
     if node.roles & {Role.MASTER, Role.AGENT, Role.MARATHON}:
         ports += [(Role.ZOOKEEPER, cluster.zookeeper.client_port), (Role.MASTER, cluster.mesos.master.port)]
     if node.has(Role.MARATHON):
         ports.append((Role.MARATHON, cluster.marathon.client_port))
 
     targets = [(server, port) for role, port in ports for server in cluster.with_role(role)]
+    if node.has(Role.ZOOKEEPER):
+        targets += list_peer_ports_to_probe(cluster, node, query_all_modes(on, cluster))
     results = map_in_same_rounds(lambda target: is_let_in(host, *target), targets)
 
     blocked: list[str] = []
