@@ -112,9 +112,12 @@ class Election:
                 # The session has a key (its id and password) only while it is connected.
                 if key := self.session.key:
                     self._releaser.register_session(key)
+                    started_at = monotonic()
                     try:
                         async with asyncio.timeout(self._check_timeout):
                             await self._check()
+                        # A slow check has used up part of the lease, so the next one must not be late too.
+                        pause = max(0.0, started_at + pause - monotonic())
                     except TimeoutError:
                         log.warning("ZooKeeper is not responding")
                         pause = min(pause, RETRY_SECONDS)
@@ -170,10 +173,11 @@ class Election:
 
         if self._own_node is None:
             await self.session.ensure_path(self.url.path)
-        names = await self._list_candidates()
+        # Both requests are sent together, because on a busy host each round trip costs a good part of the lease.
+        names, owns_node = await asyncio.gather(self._list_candidates(), self._owns_node())
         # It is not enough that our node's name is listed. If the path was recreated, another candidate may have been
         # given the same number. So `_owns_node` also checks the node's owner.
-        if not await self._owns_node(names):
+        if self._own_node not in names or not owns_node:
             self._own_node = await self._ensure_own_node(names)
             names = await self._list_candidates()
 
@@ -193,9 +197,9 @@ class Election:
     async def _list_candidates(self) -> list[str]:
         return sort_candidates(await self.session.children(self.url.path, watch=True))
 
-    async def _owns_node(self, names: list[str]) -> bool:
-        """Return whether the node that this master created is among `names`, and belongs to the current session."""
-        if self._own_node not in names:
+    async def _owns_node(self) -> bool:
+        """Return whether the node that this master created exists, and belongs to the current session."""
+        if self._own_node is None:
             return False
         state = await self.session.exists(f"{self.url.path}/{self._own_node}")
         return state is not None and state.owner_session_id == self.session.id
