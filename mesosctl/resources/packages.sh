@@ -363,20 +363,72 @@ notes_on() {
 	}'
 }
 
-# unpackages INDEX MANAGER NAMES: removes what was installed here, unless other packages that were not need it.
+# is_package_default MANAGER PACKAGE LINK: whether the installation of a package has made the link that enables its unit.
+is_package_default() {
+	if [ "$1" != apt ]; then
+		[ "$(systemctl show -p UnitFilePreset "${3##*/}" 2>/dev/null)" = UnitFilePreset=enabled ]
+		return
+	fi
+
+	# Debian's helper creates a file along with each link. That file outlasts `systemctl disable`, and an upgrade also
+	# creates it for the administrator's link, so only one of the same age counts.
+	if _noted_at=$(stat -c %Y "/var/lib/systemd/deb-systemd-helper-enabled/${3#/etc/systemd/system/}" 2>/dev/null); then
+		_apart=$(($(stat -c %Y "$3") - _noted_at))
+		[ "${_apart#-}" -le 2 ]
+	else
+		dpkg-query --control-show "$2" postinst 2>/dev/null | grep -q '^[^#]*systemctl.* enable'
+	fi
+}
+
+# find_site_unit MANAGER PACKAGE: sets site_unit to a unit of the package that was enabled neither by mesosctl nor by the
+# package itself. Fails if there is none.
+find_site_unit() {
+	if [ "$1" = apt ]; then _lister='dpkg-query -L'; else _lister='rpm -ql'; fi
+	# A template such as a@.service becomes a pattern for its instances.
+	for _unit in $($_lister "$2" 2>/dev/null | sed -n 's/@\./@*./; s|.*/systemd/system/\([^/]*\)$|\1|p'); do
+		! recorded "enabled ${_unit%.service}" || continue
+		for _link in /etc/systemd/system/*.wants/$_unit /etc/systemd/system/*.requires/$_unit; do
+			site_unit=${_link##*/}
+			if [ -L "$_link" ] && ! is_package_default "$1" "$2" "$_link"; then return 0; fi
+		done
+	done
+	return 1
+}
+
+# forget_lines INDEX LINES
+forget_lines() {
+	while read -r _note; do forget "$1" "$_note"; done <<-END
+		$2
+	END
+}
+
+# unpackages INDEX MANAGER NAMES: removes what was installed here, unless the site has enabled its service, or other
+# packages need it.
 unpackages() {
 	_gone=
 	for _name in $3; do
-		[ -z "$(notes_on "$2" "$_name")" ] || _gone="$_gone $_name"
+		_notes=$(notes_on "$2" "$_name")
+		[ -n "$_notes" ] || continue
+		if find_site_unit "$2" "${_name%%=*}"; then
+			say "$1" note "${_name%%=*} stays installed, because $site_unit has been enabled since mesosctl installed it"
+			# The package is the site's from now on.
+			if writes "$1"; then forget_lines "$1" "$_notes"; fi
+		else
+			_gone="$_gone $_name"
+		fi
 	done
 	if [ -z "$_gone" ]; then say "$1" ok; return; fi
+
 	_names=$(printf '%s ' $(printf '%s\n' $_gone | cut -d = -f 1))
-	_others=
+	_others= _in_use=
 	for _name in $(removals "$2" remove "$_names"); do
-		[ -n "$(notes_on "$2" "$_name")" ] || _others="$_others $_name"
+		if find_site_unit "$2" "$_name"; then _in_use="$_in_use $_name"
+		elif [ -z "$(notes_on "$2" "$_name")" ]; then _others="$_others $_name"
+		fi
 	done
 	# an automatically installed package that nothing needs any more is left over from removed software
 	if [ "$2" = apt ] && [ -n "$_others" ]; then _others=$(apt-mark showmanual $_others 2>/dev/null | tr '\n' ' '); fi
+	_others=$_others$_in_use
 	if [ -n "$_others" ]; then
 		say "$1" note "${_names}stays, because it is needed by $(echo $_others)"
 		say "$1" ok kept
@@ -387,8 +439,6 @@ unpackages() {
 	_notes=
 	for _name in $_gone; do _notes="$_notes$(notes_on "$2" "$_name")$nl"; done
 	patiently "$1" manage "$2" remove $_names || fail "$1" "cannot remove$_gone$_late" "$_out"
-	while read -r _note; do forget "$1" "$_note"; done <<-END
-		$_notes
-	END
+	forget_lines "$1" "$_notes"
 	say "$1" changed "remove$_gone"
 }

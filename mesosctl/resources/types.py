@@ -194,7 +194,10 @@ class Account(Resource):
 
 @frozen(kw_only=True)
 class Packages(Resource):
-    """OS packages. A revert removes those that mesosctl has installed, unless other packages on the host need them."""
+    """OS packages. A revert removes those that mesosctl has installed.
+
+    A package stays if other packages need it, or if the site has enabled one of its units.
+    """
 
     names: tuple[str, ...]
     manager: str

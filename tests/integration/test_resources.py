@@ -828,6 +828,29 @@ def test_packages_that_others_need_are_not_removed(box: Box, source: None) -> No
     assert box.statuses([OURS], REVERT) == ["changed"]
 
 
+PACKAGE_WITH_UNIT = """
+cd /srv/t/packages && mkdir -p ours/lib/systemd/system
+printf '[Install]\\nWantedBy=multi-user.target\\n' >ours/lib/systemd/system/ours.service
+dpkg-deb -b ours unit.deb && dpkg -i unit.deb
+DPKG_MAINTSCRIPT_PACKAGE=ours deb-systemd-helper enable ours.service
+"""
+
+
+@ONE_SHELL
+def test_a_package_stays_once_the_site_has_enabled_its_service(box: Box, source: None) -> None:
+    both = Packages(names=("ours", "other"), manager="apt")
+    box.statuses([both], APPLY)
+    box.sh(PACKAGE_WITH_UNIT)
+    assert box.run([both], dataclasses.replace(REVERT, write=False)).results[0].message == "remove ours other"
+
+    box.sh("touch -d yesterday /var/lib/systemd/deb-systemd-helper-enabled/*/ours.service; systemctl reenable ours")
+    reader = box.run([both], REVERT)
+    box.sh("DPKG_MAINTSCRIPT_PACKAGE=ours deb-systemd-helper purge ours.service")
+    assert reader.results[0].message == "remove other"
+    assert reader.notes == ["ours stays installed, because ours.service has been enabled since mesosctl installed it"]
+    assert "package" not in box.sh("cat /var/lib/mesosctl/manifest")
+
+
 @ONE_SHELL
 def test_packages_get_another_version_and_others_keep_theirs(box: Box, source: None) -> None:
     def version(text: str) -> PackageVersions:
