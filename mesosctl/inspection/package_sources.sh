@@ -129,6 +129,8 @@ list_repositories() {
 # download has begun. The id of a broken repository is added to the file `broken`.
 try_repository() {
 	_cache=$(mktemp -d "$folder/cache.XXXXXX")
+	# dnf 4 lists its reasons after `-`. dnf 5 lists them after `>>>`, and cuts them to the width of a terminal.
+	export FORCE_COLUMNS=1000
 	exec_dnf 60 "$_cache" -y --disablerepo='*' --enablerepo="$1" --setopt='*.skip_if_unavailable=0' makecache >/dev/null 2>"$_cache.errors" &
 	_dnf=$! _listed=
 	while [ -z "$_listed" ] && kill -0 $_dnf 2>/dev/null; do
@@ -141,7 +143,7 @@ try_repository() {
 	case $?:$_listed in
 	0:* | *:?*) _error= ;;
 	124: | 137:) _error="no answer within 60 seconds" ;;
-	*) _error=$({ sed -n 's/^ *- //p' "$_cache.errors"; tac "$_cache.errors"; echo failed; } | grep -m 1 .) ;;
+	*) _error=$({ sed -n 's/ *$//; s/^ *- //p; s/^>>> //p' "$_cache.errors"; tac "$_cache.errors"; echo failed; } | grep -m 1 .) ;;
 	esac
 	[ -z "$_error" ] || echo "$1" >>"$folder/broken"
 	tell repository "$3|$2|${_error:+repository $1: }$_error"

@@ -134,7 +134,9 @@ dnf_update() {
 		patiently "$1" manage dnf --setopt='*.skip_if_unavailable=0' makecache && return
 		[ -z "$_late" ] || return 1
 		dnf_errors=$_out
-		_broken=$(printf '%s\n' "$_out" | sed -n "s/.* metadata for repo '\([^']*\)'.*/\1/p")
+		# The first wording is dnf 4's, and the second is dnf 5's.
+		_broken=$(printf '%s\n' "$_out" | sed -n -e "s/.* metadata for repo '\([^']*\)'.*/\1/p" \
+			-e 's/.* metadata .*for repository "\([^"]*\)".*/\1/p')
 		for _source in $_broken; do note_broken_source "$1" "$_source"; done
 	fi
 	_warned=$dnf_errors

@@ -218,7 +218,8 @@ has_repomd() { grep -rqs --include=repomd.xml '</repomd>' "$work"; }
 # try_dnf_source ID: sets `outcome`. dnf follows mirror lists and presents client certificates. It is stopped once it has
 # repomd.xml, because the next files can have hundreds of megabytes. Red Hat's plugins would rewrite redhat.repo.
 try_dnf_source() {
-	LC_ALL=C timeout -k 5 "$source_seconds" "$manager" -y -c "$settings_file" --disablerepo='*' --enablerepo="$1" \
+	# dnf 4 lists its reasons after `-`. dnf 5 lists them after `>>>`, and cuts them to the width of a terminal.
+	LC_ALL=C FORCE_COLUMNS=1000 timeout -k 5 "$source_seconds" "$manager" -y -c "$settings_file" --disablerepo='*' --enablerepo="$1" \
 		--disableplugin=subscription-manager,product-id --setopt=cachedir="$work" --setopt=system_cachedir="$work" \
 		--setopt=logdir="$work" --setopt=timeout="$idle_seconds" --setopt="$1.countme=0" \
 		--setopt="$1.skip_if_unavailable=0" makecache >/dev/null 2>"$work/said" &
@@ -236,7 +237,7 @@ try_dnf_source() {
 	0:* | *:ok) outcome=ok ;;
 	124: | 137:) outcome="error no answer within $source_seconds seconds" ;;
 	*)
-		outcome=$({ sed -n 's/^ *- //p' "$work/said"; sed -n 's/^Error: //p' "$work/said"; tail -n 1 "$work/said"; } |
+		outcome=$({ sed -n 's/ *$//; s/^ *- //p; s/^>>> //p' "$work/said"; sed -n 's/^Error: //p' "$work/said"; tail -n 1 "$work/said"; } |
 			sed 's|//[^/ ]*@|//|g; s/ after [0-9]* ms//
 			s/^Status code: \([0-9]*\) for \([^ ?]*\).*/status \1 from \2/
 			s/.* for \([^ ?]*\).*\(HTTP code\|tunnel failed, response\) \([0-9]*\).*/status \3 from \1/
