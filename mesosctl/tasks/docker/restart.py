@@ -74,13 +74,21 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
     if not engine.running:
         return [*restart_steps, wait_for_containers] if engine.restarting else [service]
 
+    survivors = "containers other than tasks" if agent_work_dir else "containers"
     must_respond = Obstacle(
         name="Docker is not responding, and its containers would be stopped",
-        check=f"{preamble}! due || answers",
+        check=f"{preamble}! due || {{ answers && {_format_reassurance(engine, survivors)}; }}",
         apply="echo 'see its log'; false",
     )
-    survivors = "containers other than tasks" if agent_work_dir else "containers"
     return [must_respond, *_prepare_restart(engine, preamble, survivors=survivors), *restart_steps, wait_for_containers]
+
+
+def _format_reassurance(engine: DockerFacts, survivors: str) -> str:
+    """Return a shell command with which a dry run notes that the containers survive the restart, if they do."""
+    if explain_unavailable_live_restore(engine):
+        return ":"
+    note = f"note: {survivors} keep running while Docker restarts, including those that Mesos has not started"
+    return f'if [ "$w" = 0 ]; then echo {sh(note)}; fi'
 
 
 def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:
