@@ -50,6 +50,7 @@ from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.renamed_cluster import FolderChange, finish_renaming, follow_renaming
 from mesosctl.inspection.seen_certificates import record_certificate_expiry
+from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.proxy_credentials import ProxyCredentials
 from mesosctl.inventory.resolve import resolve_cluster
@@ -59,7 +60,7 @@ from mesosctl.model.report import HostFailure, Report, ReportListener
 from mesosctl.operations import runner
 from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.events import Events
+from mesosctl.operations.events import Events, PlanOutdated
 from mesosctl.operations.proxy_gate import LoginRefusal
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems.accepted import Accepted
@@ -108,6 +109,7 @@ class Session(Events):
         self._former_state_dir: Path | None = None
         self._proxy_questions = ProxyQuestions()
         self._proxy_credentials: ProxyCredentials | None = None
+        self._may_offer_inventory = False
         self._has_printed_name = False
         self._has_caught_up = False
         self._dry_run_documents: list[Fields] = []
@@ -164,7 +166,8 @@ class Session(Events):
                 # The runner calls `show` with the checked plan, just before it asks the operator.
                 return runner.perform(operation, context, dry_run=dry_run, yes=yes, show=presenter.show_plan)
 
-            done = attempt() if yes else self._repeat_with_proxy_credentials(attempt)
+            self._may_offer_inventory = not (yes or dry_run)
+            done = attempt() if yes else self._repeat_after_corrections(attempt)
             if self._former_state_dir and not dry_run:
                 self._change_state_folder(finish_renaming(self.cluster))
             presenter.show_result(done.plan, done.outcome)
@@ -175,11 +178,13 @@ class Session(Events):
         self._proxy_credentials = self._proxy_questions.complete_credentials(self.cluster.proxy, username)
         self.reload()
 
-    def _repeat_with_proxy_credentials(self, attempt: Callable[[], runner.Performed[P, R]]) -> runner.Performed[P, R]:
-        """Make the attempt. While the proxy refuses the login, ask for other credentials and try again."""
+    def _repeat_after_corrections(self, attempt: Callable[[], runner.Performed[P, R]]) -> runner.Performed[P, R]:
+        """Make the attempt. Repeat it after an edit of the inventory, or with other credentials for the proxy."""
         while True:
             try:
                 return attempt()
+            except PlanOutdated:
+                self.reload()
             except SafetyRefusal as error:
                 refusal = next((problem for problem in error.refusals if isinstance(problem, LoginRefusal)), None)
                 if not refusal:
@@ -380,6 +385,16 @@ class Session(Events):
 
     def offer(self, question: str) -> bool:
         return questions.offer(question)
+
+    def offer_inventory(self, question: str, text: bytes) -> None:
+        before = edit.read(self.cluster.path)
+        if not (self._may_offer_inventory and questions.offer(question)):
+            return
+
+        # The operator may have edited the file while the question was open.
+        if edit.read(self.cluster.path) == before:
+            edit.write(self.cluster.path, text)
+        raise PlanOutdated(f"{self.cluster.path.name} was edited, so the plan is made again")
 
     def confirm(self, question: str, answer: str) -> None:
         questions.confirm(questions.add_cluster_name(self.cluster.name, question), answer)

@@ -6,6 +6,7 @@ Each function returns the new content, or raises RefusedError if the file cannot
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from pathlib import Path
 
 from mesosctl.inventory.document import Document
@@ -13,6 +14,7 @@ from mesosctl.inventory.edit import read, refusing_unsafe_edits
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import ProxyUrl
 from mesosctl.model.proxy import PROXY
+from mesosctl.settings.proxy_syntax import LOCAL_HOSTS, classify_no_proxy_entry
 from mesosctl.settings.reader import KeyPath
 
 _SECTION = ("proxy",)
@@ -53,6 +55,36 @@ def with_credentials(path: Path, data: bytes, username: str, password_reference:
             if url != document.value(key):
                 document = document.with_value(key, url, written=_format_value(url))
         return _set_key(_set_key(document, "password", password_reference), "username", username).data
+
+
+def with_exceptions(path: Path, entries: Sequence[str]) -> bytes:
+    """Return the inventory with further entries in `no_proxy`, in whichever form the file has that key."""
+    with refusing_unsafe_edits(path, f"add {', '.join(entries)} to `no_proxy`"):
+        document = Document(read(path))
+        nested_keys = [(*_SECTION, spelling) for spelling in ("no_proxy", *PROXY.keys["no_proxy"].synonyms)]
+        key = next(filter(document.node, nested_keys), ("no_proxy",))
+        if not isinstance(document.value(key), dict):
+            return _append_items(document, key, entries).data
+
+        for name, entry in map(classify_no_proxy_entry, entries):
+            # A list of hosts replaces the default one.
+            defaults = LOCAL_HOSTS if name == "hosts" and not document.node((*key, name)) else ()
+            document = _append_items(document, (*key, name), [*defaults, entry])
+        return document.data
+
+
+def _append_items(document: Document, key: KeyPath, added: Sequence[str]) -> Document:
+    value = document.value(key)
+    if isinstance(value, str):
+        joined = ",".join(filter(None, [value.strip(), *added]))
+        return document.with_value(key, joined, written=_format_value(joined))
+    if items := document.items(key):
+        return document.with_items({key: lambda item: [item, *added] if item == items[-1] else [item]})
+
+    if document.node(key):
+        document = document.without_key(key)
+    line = document.end_line if len(key) == 1 else 0
+    return document.with_key(key, list(added), format_flow(tuple(added)), line=line)
 
 
 def without_proxy(path: Path) -> bytes:

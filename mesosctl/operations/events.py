@@ -13,6 +13,10 @@ from mesosctl.model.report import HostFailure, Report, ReportListener, SilentLis
 from mesosctl.tasks import Stage
 
 
+class PlanOutdated(RefusedError):
+    """The operator has agreed to an edit of the inventory, so the operation must begin again."""
+
+
 class Events:
     """Receives an operation's progress, warnings and questions.
 
@@ -43,6 +47,9 @@ class Events:
     def offer(self, question: str) -> bool:
         """Return whether the operator wants an optional step."""
         return False
+
+    def offer_inventory(self, question: str, text: bytes) -> None:
+        """Offer a new text for the inventory while planning. If it is accepted, write it and raise PlanOutdated."""
 
     def confirm(self, question: str, answer: str) -> None:
         """Ask the operator for confirmation, and raise MesosctlError if it is not given.

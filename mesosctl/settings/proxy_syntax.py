@@ -45,13 +45,13 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
             lists["hosts"].items.append(item)
             continue
         for word in nodes.split_words(item, separators=",;|"):
-            key, text = _classify_no_proxy_entry(word.text)
+            key, text = classify_no_proxy_entry(word.text)
             if text not in LOCAL_HOSTS:
                 lists[key].items.append(replace(word, text=text))
     return _create_mapping(node.mark, {**lists})
 
 
-def _classify_no_proxy_entry(text: str) -> tuple[str, str]:
+def classify_no_proxy_entry(text: str) -> tuple[str, str]:
     """Return the key (`hosts`, `domains` or `cidrs`) for one entry of no_proxy, and the entry's value for that key."""
     # A wildcard such as 10.1.* becomes the network 10.1.0.0/16.
     if wildcard := re.fullmatch(r"((?:[0-9]+\.){1,3})\*(?:\.\*)*", text):

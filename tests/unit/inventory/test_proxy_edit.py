@@ -43,3 +43,27 @@ def test_removing_the_proxy_keeps_what_describes_the_site(tmp_path, before, afte
 
     assert text.decode() == f"masters: m\n{after}"
     assert read_bytes(text, path).problems == ()
+
+
+@pytest.mark.parametrize(
+    "proxy",
+    [
+        "proxy: p:1",
+        "proxy: p:1\nno_proxy:",
+        "proxy: p:1\nno_proxy: git, .a.test",
+        "proxy: p:1\nno_proxy:\n  - git",
+        "proxy: {http: 'p:1', no_proxy: [git]}",
+        "proxy: {http: 'p:1', no_proxy: []}",
+        "proxy:\n  http: p:1\n  no_proxy:\n    domains: [a.test]",
+    ],
+)
+def test_exceptions_are_added_to_every_form_of_no_proxy(tmp_path, proxy):
+    path = tmp_path / "inventory.yaml"
+    path.write_text(f"masters: [m]\nzookeepers: [m]\nagents: [m]\n{proxy}\n")
+    before = read_bytes(path.read_bytes(), path).cluster.proxy.no_proxy
+
+    after = read_bytes(proxy_edit.with_exceptions(path, ["wiki", ".b.test", "10.0.0.0/8"]), path).cluster.proxy.no_proxy
+
+    assert after.hosts == (*before.hosts, "wiki")
+    assert after.domains == (*before.domains, "b.test")
+    assert after.cidrs == ("10.0.0.0/8",)
