@@ -14,6 +14,9 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.frozen import frozen
 
+OTHER_READER = "other"
+"""The kind of a file that is read only by programs which mesosctl does not configure. It is never edited."""
+
 
 class Access(StrEnum):
     WRITABLE = "writable"
@@ -56,13 +59,38 @@ class CandidateFile:
     """The content, or "" if the file is gone or no longer mentions a proxy."""
     access: Access = Access.WRITABLE
     note: EditNote | None = None
-    mode: str = ""
-    """The permissions, which are known only for an administrator's /etc/profile.d/proxy.sh and for its copy."""
+    has_other_readers: bool = False
+    """Whether a program that mesosctl does not configure reads the file, as containerd may read Docker's drop-in."""
+
+
+@frozen(kw_only=True)
+class FormerFile:
+    """The texts of a site's file that has the name of one of mesosctl's. A text is "" if its file is missing."""
+
+    path: str
+    present: str = field(repr=False)
+    """The text at `path`, unless mesosctl has written it."""
+    copy: str = field(repr=False)
+    backup: str = field(repr=False)
+    """The text that mesosctl has replaced."""
+
+    @property
+    def name(self) -> str:
+        return self.path.rpartition("/")[2]
+
+    @property
+    def copy_path(self) -> str:
+        return "-former.".join(self.path.rsplit(".", 1))
+
+    @property
+    def is_profile(self) -> bool:
+        return self.path.endswith(".sh")
 
 
 @frozen(kw_only=True)
 class OverrideFacts:
     files: tuple[CandidateFile, ...] = ()
+    former_files: tuple[FormerFile, ...] = ()
     may_disable: bool = False
     """Whether the proxy has just passed its test on this host, during `proxy set` or the host's first `bootstrap`."""
 
@@ -87,7 +115,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 def read(answer: PrintedValues) -> OverrideFacts:
     """Parse the output of `facts/proxy_overrides.sh`."""
     root, _, encoded = answer.first("override_texts").rpartition(":")
-    parts = base64.b64decode(encoded).decode(errors="surrogateescape").split("\0")
+    parts = _decode_text(encoded).split("\0")
     texts = {path.removeprefix(root): text for path, text in zip(parts[::2], parts[1::2], strict=False)}
     notes = {note.path: note for note in map(_parse_note, answer.all("override_note")) if note}
 
@@ -99,19 +127,29 @@ def read(answer: PrintedValues) -> OverrideFacts:
         if kind != "noted" and path in texts:
             kinds.setdefault(path, []).append(kind)
 
-    modes = dict(answer.pairs("override_mode"))
     files = (
         CandidateFile(
             path=path,
-            kinds=tuple(dict.fromkeys(kinds[path])),
+            kinds=tuple(kind for kind in dict.fromkeys(kinds[path]) if kind != OTHER_READER) or (OTHER_READER,),
             text=texts.get(path, ""),
             access=accesses.get(path, Access.WRITABLE),
             note=notes.get(path),
-            mode=modes.get(path, ""),
+            has_other_readers=OTHER_READER in kinds[path],
         )
         for path in sorted(kinds)
     )
-    return OverrideFacts(files=tuple(files))
+    former_files = map(_parse_former_file, answer.all("override_former"))
+    return OverrideFacts(files=tuple(files), former_files=tuple(former_files))
+
+
+def _decode_text(encoded: str) -> str:
+    return base64.b64decode(encoded).decode(errors="surrogateescape")
+
+
+def _parse_former_file(line: str) -> FormerFile:
+    path, *texts = line.rsplit(":", 3)
+    present, copy, backup = map(_decode_text, texts)
+    return FormerFile(path=path, present=present, copy=copy, backup=backup)
 
 
 def _parse_note(text: str) -> EditNote | None:

@@ -54,6 +54,7 @@ add_with_includes() {
 			esac
 			;;
 		docker-unit*:EnvironmentFile=*) resolve_include "${_line#*=}" "$2" && add_candidate docker-environment "$_included" ;;
+		other:EnvironmentFile=*) resolve_include "${_line#*=}" "$2" && add_candidate other "$_included" ;;
 		shell*:*". "*[Pp]rox*) resolve_include "${_line##*. }" "$2" && add_with_includes "$1" "$_included" ;;
 		shell*:*"source "*[Pp]rox*) resolve_include "${_line##*source }" "$2" && add_with_includes "$1" "$_included" ;;
 		esac
@@ -73,6 +74,7 @@ add_package_manager_files() {
 
 add_variable_files() {
 	add_candidate environment "$_etc/environment"
+	for _file in npmrc pip.conf; do add_candidate other "$_etc/$_file"; done
 	for _file in "$_etc"/systemd/system.conf "$_etc"/systemd/system.conf.d/*.conf; do add_candidate systemd "$_file"; done
 	for _file in bash.bashrc bashrc; do add_with_includes shell-rc "$_etc/$_file"; done
 	add_with_includes shell-login "$_etc/profile"
@@ -83,16 +85,31 @@ add_variable_files() {
 	done
 }
 
+# is_sites_file PATH: whether there is a file that lacks mesosctl's heading.
+is_sites_file() {
+	[ -f "$1" ] || return 1
+	while read -r _line; do
+		case $_line in "#"*"Written by mesosctl"*) return 1 ;; esac
+	done <"$1"
+}
+
+encode_file() { [ ! -f "$1" ] || base64 -w 0 <"$1"; }
+
+# send_former_file PATH BACKUP: sends what the site has written in a file that mesosctl replaces, and in its copy.
+send_former_file() {
+	_present='' _copy=$override_root${1%.*}-former.${1##*.} _backup=$override_root/var/lib/mesosctl/original/$2
+	if is_sites_file "$override_root$1"; then _present=$(encode_file "$override_root$1"); fi
+	if [ -n "$_present" ] || [ -f "$_copy" ]; then
+		tell override_former "$1:$_present:$(encode_file "$_copy"):$(encode_file "$_backup")"
+	fi
+}
+
 # Lists the profiles that mesosctl's own overrides or replaces. Call it last, because a later file may include them.
 add_early_profiles() {
 	for _file in "$_etc"/profile.d/*.sh; do
 		[ -f "$_file" ] || continue
 		case ${_file##*/} in
-		proxy.sh | proxy-former.sh)
-			{ read -r _line; read -r _line; } <"$_file"
-			case $_line in *"Written by mesosctl"*) continue ;; esac
-			tell override_mode "${_file#"$override_root"} $(stat -L -c %04a "$_file")"
-			;;
+		proxy.sh) is_sites_file "$_file" || continue ;;
 		[Q-Z]*) continue ;;
 		esac
 		[ "${_file##*/}" \> proxy.sh ] || add_candidate shell-early "$_file"
@@ -117,11 +134,24 @@ add_docker_files() {
 	add_candidate docker-json "$override_root/var/snap/docker/current/config/daemon.json"
 }
 
+# Lists the files of other services. Call it last, so that a shared file gets Docker's path.
+add_other_units() {
+	for _file in "$_etc"/systemd/system/*.service "$_etc"/systemd/system/*.service.d/*.conf; do
+		case ${_file#"$_etc"/systemd/system/} in docker.* | snap.docker.* | mesos-* | marathon.* | zookeeper.*) continue ;; esac
+		# A unit that is a link is only an alias.
+		case $_file in *.service) [ ! -L "$_file" ] || continue ;; esac
+		[ "$_file" -ef "$_etc/systemd/system/docker.service.d/http-proxy.conf" ] || add_with_includes other "$_file"
+	done
+}
+
 add_home_files() {
 	if is_searched profile; then
 		for _file in "$_user_home"/.bashrc "$_user_home"/.bash_aliases "$_user_home"/.bashrc.d/*; do add_with_includes shell-rc "$_file"; done
 		for _file in .profile .bash_profile .bash_login; do add_with_includes shell-login "$_user_home/$_file"; done
 		for _file in .curlrc .config/curlrc; do add_candidate curl "$_user_home/$_file"; done
+		for _file in .docker/config.json .npmrc .config/pip/pip.conf .gradle/gradle.properties; do
+			add_candidate other "$_user_home/$_file"
+		done
 	fi
 	if is_searched git; then
 		for _file in .gitconfig .config/git/config; do add_with_includes git "$_user_home/$_file"; done
@@ -156,6 +186,13 @@ send_override_files() {
 			tell override_note "$_line"
 			add_candidate noted "$override_root$_edited"
 		fi
+	done
+
+	[ -z "$override_tools" ] || add_other_units
+
+	send_former_file /etc/profile.d/proxy.sh %etc%profile.d%proxy.sh
+	for _folder in docker.service.d snap.docker.dockerd.service.d; do
+		send_former_file "/etc/systemd/system/$_folder/http-proxy.conf" "%etc%systemd%system%$_folder%http-proxy.conf"
 	done
 
 	# With -z, a text file is a single line.

@@ -71,6 +71,7 @@ command_() {
 
 	say "$1" begin
 	_out=$(exec 2>&1; eval "$3") || fail "$1" "failed with status $?" "$_out"
+	reread_manifest "$3"
 	_out=$(exec 2>&1; eval "$2") || fail "$1" "was done, but its check still fails" "$_out"
 	notes "$1" "$_out"
 	say "$1" changed
@@ -84,8 +85,12 @@ uncommand() {
 	if is_dry_run; then say "$1" pending revert; return; fi
 
 	_out=$( (eval "$3") 2>&1) || fail "$1" "cannot be taken back" "$_out"
+	reread_manifest "$3"
 	say "$1" changed revert
 }
+
+# reread_manifest SCRIPT: later resources must not act on a line that this script has removed in its subshell.
+reread_manifest() { case $1 in *"forget "*) manifest=$(cat $S/manifest 2>/dev/null) || : ;; esac; }
 
 # notes INDEX TEXT: tells the lines `note: …` of what a check printed. Most print none, and processes cost time.
 notes() { case $2 in *"note: "*) printf '%s\n' "$2" | sed -n "s/^note: /$n $1 note /p" ;; esac; }

@@ -63,7 +63,7 @@ def run_all_checks(
     results.append(_check_authentication(cluster))
     results += clock.judge_control_machine(facts)
     results += check_volume_trash(cluster)
-    results += proxy.list_notes(cluster)
+    results += proxy.list_notes(cluster, facts)
     results += defaults.check_edition(cluster, all_facts)
     results += defaults.check_ignored_secrets(cluster, all_facts)
     results += zookeeper_tls.check_zookeeper_tls(cluster, all_facts)

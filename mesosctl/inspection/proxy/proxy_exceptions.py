@@ -10,6 +10,7 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.facts.proxy_overrides import CandidateFile, list_searched_tools
+from mesosctl.inspection.proxy.proxy_leftovers import find_leftovers
 from mesosctl.model import Cluster, Host
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
@@ -36,11 +37,12 @@ def list_kept_entries(cluster: Cluster, host: Host, files: Iterable[CandidateFil
 
 
 def find_warnings(cluster: Cluster, host: Host, files: Iterable[CandidateFile]) -> Iterator[ProxyOverride]:
-    """Yield the lists that lack entries of mesosctl's, and the proxies for ftp that the inventory does not replace."""
+    """Yield the lists that lack entries of mesosctl's, and the older proxies that the inventory does not replace."""
     for file in files:
         if edits.is_managed(cluster, host, file):
             yield from _find_incomplete_list(cluster, file)
             yield from _find_ftp_proxy(cluster, file)
+            yield from find_leftovers(cluster, file)
 
 
 def _find_incomplete_list(cluster: Cluster, file: CandidateFile) -> Iterator[ProxyOverride]:

@@ -118,7 +118,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         _refuse_edition_ahead_of_upgrade(context)
 
         if any("proxy" in step.stage.components for step in plan.steps):
-            proxy.print_proxy_warnings(context)
+            proxy.print_proxy_warnings(context, context.facts)
 
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Print the warnings, and return the plan with its dry run and with any upgrade that the dry run reveals.
@@ -128,7 +128,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         plan = replace(plan, exposure_warning=describe_exposure(context))
         _announce_side_effects(plan, context)
         if any(change.sets_proxy for change in plan.changes):
-            remaining_overrides.warn_before_run(context, ask_hosts=context.shows_preview)
+            search = remaining_overrides.search_hosts(context, ask_hosts=context.shows_preview)
+            remaining_overrides.warn_before_run(context, search)
 
         if _installs_software(context):
             libraries.announce_repairs(context)

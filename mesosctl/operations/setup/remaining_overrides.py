@@ -4,28 +4,35 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
+from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts import proxy_overrides as override_facts
 from mesosctl.inspection.proxy import proxy_exceptions, proxy_overrides
 from mesosctl.inspection.proxy.proxy_overrides import Finding, Fixer
+from mesosctl.inventory import exported, proxy_edit
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
 from mesosctl.support.text import host_list
-from mesosctl.tasks.proxy_overrides import edits
+from mesosctl.tasks.proxy_overrides import edits, former_files
 
 FindingsByHost = Mapping[str, Sequence[Finding]]
 
 
-def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHost:
-    """Print and return the overrides that the run will not remove. Call this after the proxy test.
+class Search(NamedTuple):
+    """The overrides on the hosts, and the facts with the files that were searched for them."""
 
-    Without `ask_hosts`, only the files in the facts are searched, which saves a round trip.
-    """
+    findings: FindingsByHost
+    facts: Mapping[str, Facts]
+
+
+def search_hosts(context: ClusterReader, *, ask_hosts: bool) -> Search:
+    """Find the overrides. Without `ask_hosts`, only the files in the facts are searched, which saves a round trip."""
     if not context.cluster.proxy.configured:
-        return {}
+        return Search({}, context.facts)
 
     hosts = proxy_gate.list_reached_hosts(context)
     found: dict[str, list[Finding]] = {}
@@ -41,9 +48,16 @@ def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHos
         for host in hosts:
             files = context.facts[host.name].proxy_overrides.files
             found[host.name] = list(proxy_overrides.find_in_files(context.cluster, host, files))
+    return Search(found, facts)
+
+
+def warn_before_run(context: ClusterReader, search: Search) -> FindingsByHost:
+    """Print and return the overrides that the run will not remove. Call this after the proxy test."""
+    if not context.cluster.proxy.configured:
+        return {}
 
     remaining = {}
-    for name, findings in found.items():
+    for name, findings in search.findings.items():
         acting = {Fixer.ANY_RUN, Fixer.PROXY_SET} if name in context.survey.may_disable_overrides else {Fixer.ANY_RUN}
         remaining[name] = [finding for finding in findings if finding.fixer not in acting]
 
@@ -54,9 +68,10 @@ def warn_before_run(context: ClusterReader, *, ask_hosts: bool) -> FindingsByHos
     # A routine `bootstrap` does not repeat these warnings.
     switching = {host.name for group in proxy_gate.find_previous_proxies(context).values() for host in group}
     switching |= context.survey.may_disable_overrides
+    hosts = proxy_gate.list_reached_hosts(context)
     affected = [host for host in hosts if host.name in switching or context.facts[host.name].is_new_host]
-    _warn_of_kept_exceptions(context, affected, facts)
-    _warn_of_lost_exceptions(context, affected, facts)
+    _warn_of_kept_exceptions(context, affected, search.facts)
+    _warn_of_lost_exceptions(context, affected, search.facts)
     return remaining
 
 
@@ -69,6 +84,7 @@ def _warn_of_kept_exceptions(context: ClusterReader, hosts: Sequence[Host], fact
             replace(file, text=edits.plan_edit(context.cluster, host, file, may_disable=may_disable).text)
             for file in facts[host.name].proxy_overrides.files
         ]
+        edited_files += former_files.list_new_profiles(facts[host.name])
         warnings[host.name] = list(proxy_exceptions.find_warnings(context.cluster, host, edited_files))
     for names, warning in proxy_gate.group_by_finding(warnings):
         proxy_gate.warn_of_finding(context, names, warning)
@@ -92,6 +108,19 @@ def _warn_of_lost_exceptions(context: ClusterReader, hosts: Sequence[Host], fact
             "  → to keep the direct route, set this in the inventory: "
             + proxy_exceptions.format_inventory_line(context.cluster, sorted(entries))
         )
+        _offer_to_adopt(context, sorted(entries))
+
+
+def _offer_to_adopt(context: ClusterReader, entries: Sequence[str]) -> None:
+    path = context.cluster.path
+    try:
+        text = proxy_edit.with_exceptions(path, entries)
+    except RefusedError:
+        return  # the warning has the line to add by hand
+
+    # The next export would undo the edit.
+    if not exported.is_exported(text):
+        context.events.offer_inventory(f"Add these entries to no_proxy in {path.name} now?", text)
 
 
 def check_after_run(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> None:

@@ -6,11 +6,14 @@ mesosctl configures the proxy in several programs, such as wget, git and Docker.
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from urllib.parse import urlsplit
 
+from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy.tools import TOOLS
+from mesosctl.tasks.proxy_overrides import edits
 
 
 def list_warnings(cluster: Cluster) -> list[str]:
@@ -35,8 +38,11 @@ def list_warnings(cluster: Cluster) -> list[str]:
     return messages
 
 
-def list_login_notes(cluster: Cluster) -> list[str]:
-    """Return a note that lists the world-readable files with the proxy's credentials, or [] if there are none."""
+def list_login_notes(cluster: Cluster, facts: Mapping[str, Facts] | None = None) -> list[str]:
+    """Return a note that lists where every user can read the proxy's credentials, or [] if there is no such place.
+
+    With the hosts' `facts`, the note includes the site's own files that get the new proxy.
+    """
     if not cluster.proxy.configured or not cluster.proxy.username:
         return []
 
@@ -45,9 +51,22 @@ def list_login_notes(cluster: Cluster) -> list[str]:
         for tool in TOOLS
         if tool.files_exposing_credentials and tool.is_switched_on(cluster)
     ]
+    files += sorted(set(_list_edited_places(cluster, facts or {})))
     if not files:
         return []
     return [f"every user of the hosts can read the proxy's credentials in {', '.join(files)}"]
+
+
+def _list_edited_places(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[str]:
+    """Yield the site's files that get the credentials, except those in root's home."""
+    for host in cluster.hosts:
+        for file in facts[host.name].proxy_overrides.files if host.name in facts else ():
+            note = edits.plan_edit(cluster, host, file, may_disable=True).note
+            has_credentials = note and any("@" in value.written for value in note.values)
+            if has_credentials and not file.path.startswith("/root/"):
+                yield file.path
+                if "systemd" in file.kinds:
+                    yield "`systemctl show-environment`"
 
 
 def list_proxied_mirrors(cluster: Cluster) -> list[str]:

@@ -29,7 +29,7 @@ from mesosctl.tasks.proxy.tool import (
     find_assignments,
     list_shown_urls,
 )
-from mesosctl.tasks.proxy_overrides import former_drop_in
+from mesosctl.tasks.proxy_overrides import former_files
 from mesosctl.templates import render
 
 DROP_IN = "/etc/systemd/system/docker.service.d/http-proxy.conf"
@@ -41,9 +41,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return Docker's files with the proxy, and the restart that makes Docker read them."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.docker and host.has(Role.AGENT)
     drop_in = _build_drop_in(cluster, facts, is_on=is_on)
-    files = [drop_in, *_build_environment_blocks(cluster, facts, is_on=is_on)]
+    files = [*former_files.surround_with_copy(drop_in, facts), *_build_environment_blocks(cluster, facts, is_on=is_on)]
 
-    desired = former_drop_in.resources(drop_in, facts)
+    desired: list[Resource] = []
     for file in files:
         desired += _postpone_restart_for_nodes(cluster, facts, file)
     desired = list(dict.fromkeys(desired))  # both files may have added the same note
@@ -207,6 +207,7 @@ TOOL = ProxyTool(
     title="Docker",
     role=Role.AGENT,
     resources=resources,
+    files_exposing_credentials="`systemctl show docker`",
     readers=(
         SettingsReader(
             name="docker",

@@ -134,7 +134,7 @@ try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-
 TOOL = ProxyTool(
     switch="git",
     resources=resources,
-    files_exposing_credentials=GITCONFIG,
+    files_exposing_credentials=f"{GITCONFIG}, {GITPROXY_LOGIN}",
     find_warnings=_find_login_warnings,
     readers=(SettingsReader(name="git", position=30, script=_SHOW_SCRIPT, list_declared=_list_expected_settings),),
     probes=(

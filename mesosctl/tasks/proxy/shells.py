@@ -22,7 +22,7 @@ from mesosctl.tasks.proxy.tool import (
     excuse_networks,
     list_shown_urls,
 )
-from mesosctl.tasks.proxy_overrides import former_profile
+from mesosctl.tasks.proxy_overrides import former_files
 from mesosctl.templates import render
 
 PROFILE = "/etc/profile.d/proxy.sh"
@@ -30,8 +30,7 @@ PROFILE = "/etc/profile.d/proxy.sh"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of the file that exports the variables: written, or removed if shells get no proxy."""
-    profile = _build_profile(cluster, host)
-    return [*former_profile.resources(cluster, profile, facts), profile]
+    return former_files.surround_with_copy(_build_profile(cluster, host), facts)
 
 
 def _build_profile(cluster: Cluster, host: Host) -> File | FileReverted:
@@ -95,7 +94,7 @@ TOOL = ProxyTool(
     switch="profile",
     title="login shells",
     resources=resources,
-    files_exposing_credentials="profile.d, /etc/environment (if it had a proxy)",
+    files_exposing_credentials=PROFILE,
     readers=(
         SettingsReader(
             name="profile", position=10, script=_SHOW_SCRIPT, list_declared=list_variables, is_always_installed=True

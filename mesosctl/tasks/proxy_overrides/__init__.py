@@ -5,8 +5,7 @@
     edits.py                     computes the new text
     bypass_lists.py              adds the cluster's entries to an older no_proxy
     commands.py, commands.sh     write that text, and the note with which the edit is undone
-    former_drop_in.py            saves the rest of a Docker drop-in that has the name of ours
-    former_profile.py            does the same for /etc/profile.d/proxy.sh
+    former_files.py, .sh         keep the rest of a profile or a Docker drop-in that has the name of ours
 
 This is not a part of `proxy/`, because `docker/` edits daemon.json too and must know what happens to that file.
 """

@@ -90,16 +90,21 @@ def _build_preamble(edit: FileEdit) -> str:
 
     variables = {
         "file": file.path,
-        "before": _encode(before),
-        "after": _encode(after),
+        "before": encode_text(before),
+        "after": encode_text(after),
         "note_file": f"{NOTES}/{hashlib.sha256(file.path.encode()).hexdigest()[:16]}",
         "interim_note": interim.format() if interim else "",
         "final_note": edit.note.format() if edit.note else "",
     }
+    return format_script("commands.sh", variables)
+
+
+def format_script(script: str, variables: dict[str, str]) -> str:
+    """Return a script of this package, after a line that sets its variables."""
     assignments = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
-    return f"{assignments}\n{read_compact_script('tasks/proxy_overrides/commands.sh')}"
+    return f"{assignments}\n{read_compact_script(f'tasks/proxy_overrides/{script}')}"
 
 
-def _encode(text: str) -> str:
+def encode_text(text: str) -> str:
     """Return a text in base64, because a file need not be in UTF-8."""
     return base64.b64encode(text.encode(errors="surrogateescape")).decode()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from dataclasses import field
+from dataclasses import field, replace
 from enum import StrEnum
 from urllib.parse import unquote
 
@@ -108,6 +108,9 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
     if explain_obstacle(cluster, file):
         return FileEdit(file=file, changes=(), note=file.note)
 
+    if may_disable and _is_shared_with_docker(file) and _MARKER.search(file.text):
+        return _replace_disabled_values(cluster, host, file)
+
     changes = []
     values = _match_noted_values(file)
     for setting in list(values):
@@ -129,7 +132,7 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
             continue
         setting, change = override.setting, _disable_setting(file, override)
         changes.append(change)
-        if setting.remedy in (Remedy.EMPTY, Remedy.REPLACE):
+        if _choose_remedy(file, override) in (Remedy.EMPTY, Remedy.REPLACE):
             key, present = _read_assignment(file, setting)
             original = values[setting].original if override.is_ours else present
             values[setting] = ReplacedValue(key=key, line=change.line, original=original, written=change.text)
@@ -138,9 +141,17 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
     return FileEdit(file=file, changes=tuple(changes), note=note)
 
 
+def _replace_disabled_values(cluster: Cluster, host: Host, file: CandidateFile) -> FileEdit:
+    """Return the edit that gives the proxy back to a service which reads a file that was disabled for Docker."""
+    edit = plan_edit(cluster, host, replace(file, text=remove_markers(file.text)), may_disable=True)
+    line = min((change.line for change in edit.changes), default=1)
+    change = Change(action=Action.REPLACE, line=line, span=(0, len(file.text)), text=edit.text)
+    return FileEdit(file=file, changes=(change,), note=edit.note)
+
+
 def plan_restoration(cluster: Cluster, file: CandidateFile) -> FileEdit:
     """Return the edit that undoes mesosctl's edits. A file that has been left to another owner only loses its note."""
-    # The copy of a replaced file has markers too, but is deleted instead.
+    # The copy of a replaced file has markers too, but `former_files` restores it.
     is_copy = file.path.endswith(("/proxy-former.sh", "/http-proxy-former.conf"))
     if is_copy or file.path in cluster.unmanaged_files or file.access is Access.FOREIGN:
         return FileEdit(file=file, changes=(), note=None)
@@ -150,6 +161,11 @@ def plan_restoration(cluster: Cluster, file: CandidateFile) -> FileEdit:
         line = find_line(file.text, marker.start())
         changes.append(Change(action=Action.RESTORE, line=line, span=marker.span(), text=""))
     return FileEdit(file=file, changes=tuple(changes), note=None)
+
+
+def remove_markers(text: str) -> str:
+    """Return a text with the settings enabled again that mesosctl has renamed or made into comments."""
+    return _MARKER.sub("", text)
 
 
 def read_original_text(file: CandidateFile) -> str:
@@ -189,10 +205,21 @@ def is_managed(cluster: Cluster, host: Host, file: CandidateFile) -> bool:
     return file.path not in OUR_FILES and KINDS[file.kinds[0]].switch in list_searched_tools(cluster, host)
 
 
+def _is_shared_with_docker(file: CandidateFile) -> bool:
+    return file.has_other_readers and file.kinds[0] in ("docker-unit", "docker-environment")
+
+
+def _choose_remedy(file: CandidateFile, override: Override) -> Remedy:
+    # Another service that reads Docker's file does not get mesosctl's drop-in, so it would be left without a proxy.
+    if override.setting.remedy is Remedy.RENAME and (_is_shared_with_docker(file) or override.is_ours):
+        return Remedy.REPLACE
+    return override.setting.remedy
+
+
 def _disable_setting(file: CandidateFile, override: Override) -> Change:
-    setting = override.setting
+    setting, remedy = override.setting, _choose_remedy(file, override)
     start, end = setting.key_span
-    match setting.remedy:
+    match remedy:
         case Remedy.RENAME:
             # A variable's name cannot have hyphens, and git's keys cannot have underscores.
             is_variable = "_" in file.text[start:end]
@@ -202,10 +229,11 @@ def _disable_setting(file: CandidateFile, override: Override) -> Change:
         case Remedy.EMPTY:
             span, text = setting.value_span, setting.template.format("")
         case Remedy.REPLACE:
-            url = override.declared.replace("%", "%%") if file.kinds[0] == "systemd" else override.declared
+            is_unit = file.kinds[0] in ("systemd", "docker-unit")
+            url = override.declared.replace("%", "%%") if is_unit else override.declared
             span, text = setting.value_span, setting.template.format(url)
 
-    action = Action.REPLACE if setting.remedy is Remedy.REPLACE else Action.DISABLE
+    action = Action.REPLACE if remedy is Remedy.REPLACE else Action.DISABLE
     return Change(action=action, line=override.line, span=span, text=text)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import partial
 
+from mesosctl.facts.proxy_overrides import OTHER_READER
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.proxy_overrides import shell_syntax, syntax
 from mesosctl.tasks.proxy_overrides.syntax import Remedy, Setting
@@ -42,5 +43,6 @@ KINDS = {
     "docker-unit-early": FileKind("docker", "Docker", syntax.find_dockerd_options),
     "docker-environment": FileKind("docker", "Docker", syntax.find_in_docker_environment),
     "docker-json": FileKind("docker", "Docker", syntax.find_in_daemon_json),
+    OTHER_READER: FileKind("profile", "other programs", lambda text: ()),
 }
 """An `-early` file is read before mesosctl's own. The keys are stored in the hosts' notes, so they must not change."""

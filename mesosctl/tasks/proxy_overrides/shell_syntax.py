@@ -19,7 +19,8 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.DOTALL | re.MULTILINE,
 )
-_ASSIGNMENT = re.compile(r"(\w+|\w*\{[\w,]+\}\w*)=(.*)", re.DOTALL)
+_NAME = r"\w+|\w*\{[\w,]+\}\w*"
+_ASSIGNMENT = re.compile(rf"({_NAME})=(.*)", re.DOTALL)
 _KEYWORDS = ("if", "then", "elif", "else", "do", "while", "until", "!")
 _DECLARATIONS = ("export", "declare", "typeset", "readonly")
 
@@ -27,25 +28,20 @@ _DECLARATIONS = ("export", "declare", "typeset", "readonly")
 def find_in_shell(text: str, remedy: Remedy) -> Iterator[Setting]:
     """Yield the assignments, except those that only pass on another proxy variable."""
     variables: dict[str, str] = {}
-    for words in _list_commands(text):
-        assignments = [_ASSIGNMENT.fullmatch(text, *word.span()) for word in words]
-        if words[0][0] not in _DECLARATIONS and not all(assignments):
-            continue
-
-        for match in filter(None, assignments):
-            value = _expand_word(match[2], variables)
-            names = _expand_braces(match[1])
-            if not all(re.fullmatch(VARIABLE, name) for name in names):
-                variables[match[1]] = value
-            elif not re.search(rf"\$\{{?(?:{VARIABLE})\b", value):
-                yield Setting(
-                    subject=extract_scheme(names[0]) if len(names) == 1 else "any",
-                    value=value,
-                    key_span=match.span(1),
-                    value_span=match.span(2),
-                    remedy=remedy,
-                    template='"{}"',
-                )
+    for match in _list_assignments(text):
+        value = _expand_word(match[2], variables)
+        names = _expand_braces(match[1])
+        if not all(re.fullmatch(VARIABLE, name) for name in names):
+            variables[match[1]] = value
+        elif not re.search(rf"\$\{{?(?:{VARIABLE})\b", value):
+            yield Setting(
+                subject=extract_scheme(names[0]) if len(names) == 1 else "any",
+                value=value,
+                key_span=match.span(1),
+                value_span=match.span(2),
+                remedy=remedy,
+                template='"{}"',
+            )
 
 
 def find_in_login_shell(text: str) -> Iterator[Setting]:
@@ -53,6 +49,28 @@ def find_in_login_shell(text: str) -> Iterator[Setting]:
     loop = re.search(r"(?m)^[ \t]*for .*/etc/profile\.d", text)
     start = loop.end() if loop else 0
     return (setting for setting in find_in_shell(text, Remedy.RENAME) if setting.key_span[0] >= start)
+
+
+def list_exported_variables(text: str) -> list[str]:
+    """Return `NAME=VALUE` for each variable that a file sets and exports, expanded as far as the file shows."""
+    variables: dict[str, str] = {}
+    for match in _list_assignments(text):
+        variables |= dict.fromkeys(_expand_braces(match[1]), _expand_word(match[2], variables))
+
+    exported: set[str] = set()
+    for command, *arguments in _list_commands(text):
+        if command[0] in _DECLARATIONS:
+            names = (re.match(rf"(?:{_NAME})(?==|$)", argument[0]) for argument in arguments)
+            exported.update(*(_expand_braces(name[0]) for name in names if name))
+    return [f"{name}={value}" for name, value in variables.items() if name in exported]
+
+
+def _list_assignments(text: str) -> Iterator[re.Match[str]]:
+    """Yield the name and the value of each assignment that outlasts its command."""
+    for words in _list_commands(text):
+        assignments = [_ASSIGNMENT.fullmatch(text, *word.span()) for word in words]
+        if words[0][0] in _DECLARATIONS or all(assignments):
+            yield from filter(None, assignments)
 
 
 def _list_commands(text: str) -> Iterator[list[re.Match[str]]]:

@@ -1,90 +1,35 @@
 """Older proxy settings are found, disabled and restored by the hosts' real shell programs, below a temporary folder."""
 
 import os
-import subprocess
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from mesosctl.engine.scripts import TELL
-from mesosctl.facts import make_typical_facts
-from mesosctl.facts import proxy_overrides as override_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_exceptions, proxy_overrides, proxy_settings
 from mesosctl.inspection.proxy.proxy_overrides import Fixer
-from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
-from mesosctl.model.proxy import ProxyTools
 from mesosctl.model.report import HostReport, Report, Status
 from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
-from mesosctl.resources.program import STATE_DIR, Mode, compile_program
-from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import File
+from mesosctl.resources.program import STATE_DIR
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.docker import registries
-from mesosctl.tasks.proxy import maven_settings, shells
-from mesosctl.tasks.proxy_overrides import commands, former_drop_in
-
-OLD = "http://joe:s3@c/ret@old:3000/"
-NEW = "http://anna:p%40ss@new:3128/"
-UNIT = "/etc/systemd/system/docker.service"
-DAEMON_JSON = "/etc/docker/daemon.json"
-END = "# END mesosctl proxy\n"
-HOST = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
-
-
-def behind(server, **tools):
-    url = ProxyUrl("http", server, 3128) if server else None
-    proxy = Proxy(http=url, https=url, username="anna", password=Secret("env:P", "p@ss"), tools=ProxyTools(**tools))
-    return Cluster(name="c", path=Path("inventory.yaml"), state_dir=Path("state"), hosts=(HOST,), proxy=proxy)
-
-
-CLUSTER, NO_PROXY = behind("new"), behind("")
-
-
-def run_shell(program, read_line):
-    done = subprocess.run(["sh"], input=program, text=True, capture_output=True, check=False)
-    assert done.stderr == ""
-    for line in done.stdout.splitlines():
-        read_line(line)
-
-
-class Tree:
-    """A folder that stands for a host's root."""
-
-    def __init__(self, root):
-        self.root = root
-
-    def write(self, path, text):
-        file = self.root / path[1:]
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(os.fsencode(text))
-        return file
-
-    def search(self, cluster):
-        answer = PrintedValues("-")
-        run_shell(f"n=-\n{TELL}{proxy_overrides.build_program(cluster, HOST, str(self.root))}", answer.add_line)
-        return answer
-
-    def find(self, cluster=CLUSTER):
-        return proxy_overrides.parse_findings(cluster, HOST, self.search(cluster))
-
-    def gather(self, cluster=CLUSTER, *, may_disable=True):
-        found = replace(override_facts.read(self.search(cluster)), may_disable=may_disable)
-        return replace(make_typical_facts("debian"), init="script", proxy_overrides=found)
-
-    def plan(self, cluster=CLUSTER, **options):
-        return commands.build_edit_commands(cluster, HOST, self.gather(cluster, **options))
-
-    def run(self, resources, *, revert=False):
-        program = compile_program(resources, Mode(write=True, revert=revert), nonce="-", step_timeout=9)
-        program = program.replace("file=/", f"file={self.root}/").replace(f"S={STATE_DIR}", f"S={self.root}{STATE_DIR}")
-        reader = ResultReader(resources, "-", mask=str)
-        run_shell(f"sync() {{ :; }}\n{program}", reader.read_line)
-        return [result.status for result in reader.results.values()]
-
-    def apply(self, cluster=CLUSTER, **options):
-        assert set(self.run(self.plan(cluster, **options))) == {Status.CHANGED}
+from mesosctl.tasks.proxy import advice, maven_settings, shells
+from mesosctl.tasks.proxy_overrides import commands
+from tests.unit.components.proxy_tree import (
+    CLUSTER,
+    DAEMON_JSON,
+    END,
+    HOST,
+    NEW,
+    NO_PROXY,
+    OLD,
+    UNIT,
+    Tree,
+    behind,
+    run_shell,
+)
 
 
 @pytest.fixture
@@ -274,17 +219,61 @@ def test_the_ssh_users_own_proxy_is_reported_but_left_alone(tree):
     assert (finding.override.tool, finding.fixer) == ("git", proxy_overrides.Fixer.USER)
 
 
-def test_other_settings_in_a_drop_in_with_our_name_stay_in_effect():
-    ours, facts = File(path=f"{UNIT}.d/http-proxy.conf", content=""), make_typical_facts("debian")
+@pytest.mark.parametrize("was_disabled", [False, True])
+@pytest.mark.parametrize("is_drop_in", [False, True])
+def test_a_service_that_shares_a_file_with_docker_gets_the_new_proxy(tree, was_disabled, is_drop_in):
+    line = "Environment=HTTP_PROXY={}\n" if is_drop_in else "HTTP_PROXY={}\n"
+    shared = tree.write("/srv/proxy", line.format(OLD))
 
-    def list_copies(others):
-        texts = {ours.path: f'# why\n[Service]\nEnvironment="HTTP_PROXY={OLD}" "NO_PROXY=a, b" {others}\n'}
-        return former_drop_in.resources(ours, replace(facts, proxy_files=replace(facts.proxy_files, docker=texts)))
+    def add_reader(service):
+        drop_in = tree.write(f"/etc/systemd/system/{service}.service.d/proxy.conf", "EnvironmentFile=/srv/proxy\n")
+        if is_drop_in:
+            drop_in.unlink()
+            drop_in.symlink_to(shared)
 
-    assert list_copies("") == []
-    [copy] = list_copies("DOCKER_TMPDIR=/srv")
-    assert copy.path < ours.path
-    assert ("DOCKER_TMPDIR=/srv" in copy.content, "HTTP_PROXY=" in copy.content) == (True, False)
+    add_reader("docker")
+    if was_disabled:
+        tree.apply()
+    add_reader("containerd")
+    tree.apply()
+    url = NEW.replace("%", "%%") if is_drop_in else NEW
+    assert (shared.read_text(), tree.plan(), list_warnings(tree)) == (line.format(url), [], [])
+
+    tree.apply(behind("next"), may_disable=False)
+    assert shared.read_text() == line.format(url.replace("new", "next"))
+    tree.apply(NO_PROXY)
+    assert shared.read_text() == line.format(OLD)
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "keys"),
+    [
+        ("/etc/environment", f"all_proxy={OLD}\nRSYNC_PROXY=old:1\n# a_proxy={OLD}", "all_proxy, RSYNC_PROXY"),
+        ("/etc/environment", 'JAVA_TOOL_OPTIONS="-Dhttp.proxyHost=new -Dhttp.proxyPort=1"', "http.proxyHost"),
+        ("/etc/environment", 'JAVA_TOOL_OPTIONS="-Dhttp.proxyHost=new -Dhttp.proxyPort=3128"', ""),
+        ("/etc/environment", f"all_proxy={NEW}\nGOPROXY=https://mirror\nuse_proxy=on", ""),
+        ("/etc/profile.d/00.sh", f"export http_proxy={OLD}\nexport npm_config_proxy=$http_proxy", "npm_config_proxy"),
+        ("/etc/profile.d/zz.sh", f"PROXY={OLD}\nexport npm_config_proxy=$http_proxy", ""),
+        ("/root/.docker/config.json", f'{{"httpProxy": "{OLD}", "noProxy": "a:1"}}', "httpProxy"),
+        ("/etc/systemd/system/containerd.service.d/a.conf", f'Environment="HTTP_PROXY={OLD}"', "HTTP_PROXY"),
+    ],
+)
+def test_another_programs_proxy_is_listed_and_left_alone(tree, path, text, keys):
+    tree.write(path, text)
+    expected = [f"{path} keeps another proxy in {keys}"] if keys else []
+    assert [warning.message for warning in list_warnings(tree)] == expected
+    assert (tree.plan(), tree.find()) == ([], [])
+
+
+def test_the_password_warning_lists_the_sites_files_that_get_it(tree):
+    for path in ("/etc/bash.bashrc", "/root/.bashrc", "/etc/profile.d/zz.sh"):
+        tree.write(path, f"export http_proxy={OLD}\n")
+    tree.write("/etc/environment", "no_proxy=a\n")
+    tree.write("/etc/systemd/system.conf.d/a.conf", f"DefaultEnvironment=http_proxy={OLD}\n")
+
+    places = "/etc/bash.bashrc, /etc/systemd/system.conf.d/a.conf, `systemctl show-environment`"
+    [general] = advice.list_login_notes(CLUSTER)
+    assert advice.list_login_notes(CLUSTER, {"h1": tree.gather()}) == [f"{general}, {places}"]
 
 
 def list_warnings(tree, cluster=CLUSTER):
@@ -337,20 +326,6 @@ def test_proxy_show_accepts_only_the_hosts_own_exceptions(tree, extra, passes):
     answer.add_line(f"- setting apt DIRECT {extra} {' '.join(no_proxy.list_for_apt(CLUSTER, ()))}")
     settings = proxy_settings.parse_tool_settings(CLUSTER, HOST, answer, kept)
     assert [setting.as_declared for setting in settings if setting.key == "DIRECT"] == [passes]
-
-
-def test_other_lines_of_a_profile_with_our_name_stay_in_effect(tree):
-    tree.write(shells.PROFILE, f"# why\nhttp_proxy={OLD}; export http_proxy\n")
-    [ours] = shells.resources(CLUSTER, HOST, tree.gather())
-
-    tree.write(shells.PROFILE, f"export http_proxy={OLD} LICENSE=1\n").chmod(0o640)
-    copy, _ = shells.resources(CLUSTER, HOST, tree.gather())
-    printed = []
-    run_shell(f'http_proxy=unchanged\n{copy.content}echo "$LICENSE $http_proxy"', printed.append)
-    assert (printed, copy.mode, copy.path < ours.path) == (["1 unchanged"], "0640", True)
-
-    tree.write(copy.path, copy.content)
-    assert commands.list_edits(NO_PROXY, HOST, tree.gather()) == []
 
 
 def test_maven_settings_in_gbk_are_searched_and_merged(tree):

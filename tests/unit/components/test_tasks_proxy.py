@@ -431,7 +431,7 @@ def test_advice_names_what_tools_cannot_express() -> None:
     for part in (
         "urllib",
         "every user of the hosts can read",
-        "/etc/environment",
+        "systemctl show docker",
         "dnf.conf",
         "socat",
     ):

@@ -146,3 +146,20 @@ def test_the_hosts_lend_their_password_only_for_the_same_proxy(hosts, logins, se
 
     assert logins == [True] * 4 * is_tested
     assert result.omission == ("" if is_tested else "the proxy's password (env:PROXY_PASSWORD) is not available")
+
+
+@pytest.mark.parametrize(
+    ("command", "code"), [("bootstrap", 0), ("proxy set", 0), ("proxy set --yes", 0), ("proxy set --dry-run", 2)]
+)
+def test_an_older_no_proxy_is_adopted_only_if_the_operator_agrees(cli, hosts, operator, monkeypatch, command, code):
+    FILE.write_text(INVENTORY + LONG)
+    monkeypatch.setenv("PROXY_PASSWORD", PASSWORD)
+    older = ProxyFiles(docker={"/etc/systemd/system/docker.service.d/http-proxy.conf": "Environment=NO_PROXY=wiki"})
+    hosts["a1"].facts = replace(hosts["a1"].facts, proxy_files=older)
+
+    cli(command, code)
+
+    is_asked = "--" not in command
+    assert ("wiki" in FILE.read_text()) == is_asked
+    if code == 0:
+        assert ("wiki" in hosts["a1"].resources["file /etc/profile.d/proxy.sh"].content) == is_asked
