@@ -166,7 +166,10 @@ class Facts:
     docker_unit_files: tuple[str, ...] = ()
     """The environment files of docker.service that set a proxy. Only /etc/sysconfig/docker is looked for."""
     files: Mapping[str, str] = field(default_factory=dict)
-    """By path, the content of the files into which mesosctl merges its settings, such as Maven's settings.xml."""
+    """By path, the content of the files into which mesosctl merges its settings, such as Maven's settings.xml.
+
+    The host's backup of such a file has the key `original PATH`.
+    """
     installed_packages: frozenset[str] = frozenset()
     """Names of OS packages that are known to be installed.
 

@@ -32,4 +32,7 @@ for _user in $proxy_users; do
 		# shellcheck disable=SC2016  # the inner shell expands $0
 		if _text=$(as_owner "$_ids" sh -c '[ -f "$0" ] && base64 -w 0 <"$0"' "$_file" 2>/dev/null); then tell file "$_file:$_text"; fi
 	fi
+	if recorded "original $_file"; then
+		tell file "original $_file:$(base64 -w 0 "$S/original/$(printf %s "$_file" | tr / %)" 2>/dev/null)"
+	fi
 done

@@ -3,7 +3,7 @@
 # block INDEX PATH NAME BEGIN END CONTENT MODE OWNER NOTIFY: CONTENT includes the marker lines; empty removes the block.
 # A MODE that leaves nothing to group and others takes it from a file that is there, too, until the block goes.
 block() {
-	_block_path=$2 _block_end=$5 _block_wanted=$6 _block_mode=$7 _block_owner=$8 _block_readers=$9
+	_block_path=$2 _block_begin=$4 _block_end=$5 _block_wanted=$6 _block_mode=$7 _block_owner=$8 _block_readers=$9
 	_block_range="\\|^$4\$|,\\|^$5\$|"
 
 	read_block "$1" "$4"
@@ -26,6 +26,7 @@ block() {
 	[ -z "$_block_wanted" ] || printf '%s\n' "$_block_wanted" >>"$t" || unwritten "$1" "$_at"
 
 	commit_block "$1"
+	if [ -z "$_block_wanted" ] && [ -f "$2" ] && ! grep -q ' BEGIN mesosctl ' "$2"; then leave_to_site "$1" "$2"; fi
 	tmps=
 	say "$1" changed "$_why"
 }
@@ -46,6 +47,27 @@ read_block() {
 	"" | *"$nl$_block_end") ;;
 	*) fail "$1" "$_block_path has the line '$2' but not the line '$_block_end' that ends it; add or remove it by hand" ;;
 	esac
+	ignore_site_lines
+}
+
+# ignore_site_lines: removes the lines that the site has put into the block from _block_present. They are no difference.
+ignore_site_lines() {
+	[ -n "$_block_present" ] && find_own_lines "$_block_path" || return 0
+	if is_same_text "$_block_present" "$_block_wanted"; then
+		# This spares the next comparison its checksum.
+		_block_wanted=$_block_present
+	else
+		_block_present=$(printf '%s\n' "$_block_present" | select_lines own "$_block_begin" "$_block_end")
+	fi
+}
+
+# strip_block: prints standard input without the block, but with the lines that the site has put into it.
+strip_block() {
+	if [ -n "$_block_present" ] && find_own_lines "$_block_path"; then
+		select_lines site "$_block_begin" "$_block_end"
+	else
+		sed "${_block_range}d"
+	fi
 }
 
 # is_same_text PRESENT WANTED: in a dry run, WANTED may only have the checksum of a long text: see abbreviations.py.
@@ -84,7 +106,7 @@ send_old_block() {
 # copy_without_block INDEX: writes the file's other lines to $t, which gets its mode and owner.
 copy_without_block() {
 	_out=$(cp -p "$_at" "$t" 2>&1) || fail "$1" "cannot write $t" "$_out"
-	sed "${_block_range}d" "$_at" >"$t" || unwritten "$1" "$_at"
+	strip_block <"$_at" >"$t" || unwritten "$1" "$_at"
 
 	# A last line without a newline needs one before the block.
 	if [ -s "$t" ] && [ -n "$(tail -c 1 "$t")" ]; then
@@ -93,7 +115,7 @@ copy_without_block() {
 
 	# That newline goes with the block, unless somebody has added lines since.
 	if [ -z "$_block_wanted" ] && recorded "unended $_block_path" && [ "$(tail -n 1 "$_at")" = "$_block_end" ]; then
-		_out=$(sed "${_block_range}d" "$_at" | head -c -1) && printf %s "$_out" >"$t" || unwritten "$1" "$_at"
+		_out=$(strip_block <"$_at" | head -c -1) && printf %s "$_out" >"$t" || unwritten "$1" "$_at"
 		forget "$1" "unended $_block_path"
 	fi
 }
@@ -162,7 +184,7 @@ unsetting() {
 
 # edit INDEX PATH PATTERN LINE: the first line for the key becomes LINE (empty: goes away), or LINE is appended.
 edit() {
-	temporary "$2"
+	destination "$2"
 	tmps=$t
 	_out=$(cp -p "$2" "$t" 2>&1) || fail "$1" "cannot write $t" "$_out"
 
@@ -171,7 +193,7 @@ edit() {
 		{ print }
 		END { if (!done && line != "") print line }' "$2" >"$t" || unwritten "$1" "$2"
 
-	_out=$(place "$t" "$2" 2>&1) || fail "$1" "cannot replace $2" "$_out"
-	label "$2"
+	_out=$(place "$t" "$_at" 2>&1) || fail "$1" "cannot replace $2" "$_out"
+	label "$_at"
 	tmps=
 }

@@ -25,7 +25,7 @@ put_file() {
 	temporary "$_file_path"
 	_at=$_file_path
 
-	if has_content "$_file_sum" "$_file_path"; then
+	if has_content "$_file_sum" "$_file_path" || has_own_content "$_file_sum" "$_file_path"; then
 		# An interrupted run may have left its temporary file.
 		if [ -e "$t" ] && writes "$1"; then rm -f "$t"; fi
 		put_permissions "$1" "$_file_mode" "$_file_owner" "$_file_path" "$_file_readers"
@@ -35,9 +35,18 @@ put_file() {
 	[ ! -d "$_file_path" ] || fail "$1" "$_file_path is a directory"
 	_why=create
 	[ ! -e "$_file_path" ] || _why=change
-	old "$1" "$_file_path"
+	if [ -z "$_site_lines" ]; then
+		old "$1" "$_file_path"
+	elif sends_diffs; then
+		say "$1" old "$(select_lines own <"$_file_path" | base64 -w 0)"
+	fi
 	notify "$1" "$_file_readers"
 	if is_dry_run; then say "$1" pending $_why; return 1; fi
+
+	[ -z "${merge_source-}" ] || require_merged_text "$1" "$_file_path" "$(cat "$_file_path" 2>/dev/null | sha256sum)"
+	# A file that the site has written anew is the new original. Lines that stay in the file need no copy.
+	[ -z "$_is_site_file" ] || leave_to_site "$1" "$_file_path"
+	[ -z "$_site_lines" ] || recorded "original $_file_path" || record "created $_file_path" || unwritten "$1" "$_at"
 
 	destination "$_file_path"
 	parents "$_at" && keep "$_file_path" "$_file_copy" || unwritten "$1" "$_at"
@@ -59,6 +68,12 @@ has_content() {
 	case "$nl$sums$nl" in *"$nl$1  $2$nl"*) return 0 ;; *) return 1 ;; esac
 }
 
+# has_own_content SUM PATH: whether the file has that SHA-256 without the site's lines. See `read_site_lines`.
+has_own_content() {
+	read_site_lines "$2"
+	[ -n "$_site_lines" ] && [ "$(select_lines own <"$2" | sha256sum)" = "$1  -" ]
+}
+
 # put_permissions INDEX MODE OWNER PATH NOTIFY: for a file whose content is right.
 put_permissions() {
 	if same "$2" "$3" "$4"; then say_unchanged "$1" old "$4"; return; fi
@@ -75,8 +90,11 @@ put_permissions() {
 # same MODE OWNER PATH: succeeds if mode and owner are right, according to `files`.
 same() { case "$nl$stats$nl" in *"$nl$1 $2 $3$nl"*) return 0 ;; *) return 1 ;; esac; }
 
-# written STATUS INDEX: whether the content of the last file went to its temporary name.
-written() { [ "$1" = 0 ] || unwritten "$2" "$_at"; }
+# written STATUS INDEX: whether the content of the last file went to its temporary name. The site's lines follow it.
+written() {
+	[ "$1" = 0 ] || unwritten "$2" "$_at"
+	[ -z "$_site_lines" ] || printf '%s\n' "$_site_lines" >>"$t" || unwritten "$2" "$_at"
+}
 
 # flush: renames all temporary files of the batch to their final names, if the tools that read them accept them.
 flush() {
@@ -105,34 +123,76 @@ flush() {
 	tmps= placed=
 }
 
-# restore INDEX PATH NAME NOTIFY: restores the former content of a file, or removes the file.
+# restore INDEX PATH NAME NOTIFY: restores the former content of a file, or removes the file. What the site has written
+# into a shared file stays.
 restore() {
-	if recorded "created $2"; then
-		_why=remove
-		say "$1" does remove
-	elif recorded "original $2"; then
-		_why="put the original back"
-	else
-		say "$1" ok
-		return
-	fi
+	_site_lines= _is_site_file=
+	if recorded "created $2" || recorded "original $2"; then read_site_lines "$2"; fi
+	announce_restoration "$1" "$2" || return 0
 
 	old "$1" "$2"
 	notify "$1" "$4"
 	if is_dry_run; then say "$1" pending "$_why"; return; fi
 
-	if [ "$_why" = remove ]; then
-		rm -f "$2" || fail "$1" "cannot remove $2"
+	[ -z "${merge_source-}" ] || require_merged_text "$1" "$2" "$(cat "$2" 2>/dev/null | sha256sum)"
+	# A shared file may be the site's link. Any other link may be our own, whose target must stay.
+	_at=$2
+	if [ -n "${merge_source-}" ] || find_own_lines "$2"; then destination "$2"; else temporary "$2"; fi
+
+	case $_why in
+	remove)
+		rm -f "$_at" "$2" || fail "$1" "cannot remove $2"
 		forget "$1" "created $2"
 		ascend "$1" "$2"
-	else
-		temporary "$2"
-		_out=$({ cp -p "$S/original/$3" "$t" && place "$t" "$2" && durable "${2%/*}/"; } 2>&1) || fail "$1" "cannot put the original back" "$_out"
-		label "$2"
+		;;
+	put*)
+		_out=$({ cp -p "$S/original/$3" "$t" && place "$t" "$_at" && durable "${_at%/*}/"; } 2>&1) || fail "$1" "cannot put the original back" "$_out"
+		label "$_at"
 		forget "$1" "original $2"
 		rm -f "$S/original/$3"
-	fi
+		;;
+	*)
+		tmps=$t
+		_out=$({ write_remainder "$2" "$S/original/$3" && place "$t" "$_at" && durable "${_at%/*}/"; } 2>&1) || fail "$1" "cannot replace $2" "$_out"
+		tmps=
+		label "$_at"
+		leave_to_site "$1" "$2"
+		;;
+	esac
 	say "$1" changed "$_why"
+}
+
+# announce_restoration INDEX PATH: sets _why. If the file needs no change, it reports that and fails.
+announce_restoration() {
+	if ! recorded "created $2" && ! recorded "original $2"; then
+		say "$1" ok
+		return 1
+	elif [ -n "$_is_site_file" ] || [ "${merge_undo-}" = leave ]; then
+		if writes "$1"; then leave_to_site "$1" "$2"; fi
+		say "$1" ok
+		return 1
+	elif [ -n "$_site_lines" ] || [ "${merge_undo-}" = write ]; then
+		_why="remove only mesosctl's settings"
+	elif recorded "created $2"; then
+		_why=remove
+		say "$1" does remove
+	else
+		_why="put the original back"
+	fi
+}
+
+# write_remainder PATH ORIGINAL: writes to $t all of the file that is the site's. A private file stays private, because
+# the site may have added a password.
+write_remainder() {
+	if [ -z "$_site_lines" ]; then
+		cp -p "$1" "$t" && printf %s "$merge_remainder" >"$t"
+	elif recorded "created $1"; then
+		cp -p "$1" "$t" && printf '%s\n' "$_site_lines" >"$t"
+	else
+		_text=$(cat "$2") && cp -p "$2" "$t" || return
+		if is_private "$(stat -L -c %a "$1")"; then chmod go= "$t" || return; fi
+		printf '%s\n' "$_text" "$_site_lines" >"$t"
+	fi
 }
 
 # link INDEX PATH TARGET NOTIFY

@@ -20,6 +20,7 @@ as_owner() {
 # home_block INDEX PATH UID:GID HOME WARNING MODE BEGIN END CONTENT: like `block`, for a file of an account.
 home_block() {
 	home_open "$@" || return 0
+	_block_path=$2 _block_begin=$7 _block_end=$8
 	_block_range="\\|^$7\$|,\\|^$8\$|" _block_wanted=$9 _block_present= _block_open_mode=
 	case $_home_text in *"$7"*) _block_present=$(printf %s "$_home_text" | sed -n "${_block_range}p") ;; esac
 
@@ -28,9 +29,10 @@ home_block() {
 	"" | *"$nl$8") ;;
 	*) home_give_up "$2 has the line '$7' but not the line '$8' that ends it; add or remove it by hand"; return ;;
 	esac
+	ignore_site_lines
 
 	if [ -n "$9" ] && is_private "$6" && ! is_private "${_home_mode:-600}"; then _block_open_mode=$_home_mode; fi
-	if is_same_text "$_block_present" "$9" && [ -z "$_block_open_mode" ]; then home_keep "$9"; return; fi
+	if is_same_text "$_block_present" "$_block_wanted" && [ -z "$_block_open_mode" ]; then home_keep "$9"; return; fi
 
 	home_check_writable || return 0
 	announce_block "$1"
@@ -41,7 +43,7 @@ home_block() {
 
 # home_change_block INDEX PATH MODE END: replaces the file's block with _block_wanted, or removes the block.
 home_change_block() {
-	_home_new=$(printf %s "$_home_text" | sed "${_block_range}d" && echo .) || fail "$1" "cannot edit $2"
+	_home_new=$(printf %s "$_home_text" | strip_block && echo .) || fail "$1" "cannot edit $2"
 	_home_new=${_home_new%.}
 	_block_former_mode=${manifest#*"mode $2 "}
 	if [ "$_block_former_mode" = "$manifest" ]; then _block_former_mode=; else _block_former_mode=${_block_former_mode%%"$nl"*}; fi
@@ -64,6 +66,7 @@ home_change_block() {
 		home_delete || return
 	else
 		home_write "$_home_new" "${_block_former_mode:-$_home_mode}" || return
+		case $_home_new in *" BEGIN mesosctl "*) ;; *) leave_to_site "$1" "$2" ;; esac
 	fi
 	forget "$1" "unended $2"
 	forget "$1" "mode $2 $_block_former_mode"
@@ -88,6 +91,7 @@ home_file() {
 	if sends_diffs; then printf '%s %s old %s\n' "$n" "$1" "$(printf %s "$_home_text" | base64 -w 0)"; fi
 	if is_dry_run; then say "$1" pending "$_why"; return; fi
 
+	[ -z "${merge_source-}" ] || require_merged_text "$1" "$2" "$(as_owner "$3" cat -- "$2" 2>/dev/null | sha256sum)"
 	if [ "$_why" = change ] && ! recorded "created $2" && ! recorded "original $2"; then
 		# The copy reaches the disk before the record: after a power cut, an empty one would be put back.
 		printf %s "$_home_text" >"$S/original/$7" && chmod "${_home_mode#"${_home_mode%???}"}" "$S/original/$7" &&
@@ -103,12 +107,16 @@ home_restore() {
 	if ! recorded "created $2" && ! recorded "original $2"; then say "$1" ok; return; fi
 
 	home_open "$@" || return 0
-	_why="put the original back"
-	if recorded "created $2"; then _why=remove && say "$1" does remove; fi
+	_site_lines= _is_site_file=
+	announce_restoration "$1" "$2" || return 0
 	if is_dry_run; then say "$1" pending "$_why"; return; fi
 
+	[ -z "${merge_source-}" ] || require_merged_text "$1" "$2" "$(as_owner "$3" cat -- "$2" 2>/dev/null | sha256sum)"
 	if [ "$_why" = remove ]; then
 		home_delete || return 0
+	elif [ "${merge_undo-}" = write ]; then
+		home_write "$merge_remainder" "$_home_mode" || return 0
+		leave_to_site "$1" "$2"
 	else
 		_home_new=$(cat "$S/original/$6" && echo .) || fail "$1" "cannot put the original back"
 		home_write "${_home_new%.}" "$(stat -c %a "$S/original/$6")" || return 0

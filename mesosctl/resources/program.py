@@ -54,6 +54,7 @@ PRELUDE_FILES = (
     "prelude",
     "files",
     "blocks",
+    "site_lines",
     "conffiles",
     "home_files",
     "archives",
@@ -204,6 +205,8 @@ def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
     For package resources, clearing `proxy` also prevents a side effect. The program would otherwise export the proxy
     variables, which would affect the checks of later resources.
     """
+    if isinstance(item, File) and item.merge:
+        item = replace(item, merge=None)
     if isinstance(item, Command):
         return replace(item, apply="")
     if isinstance(item, Block | HomeFile) and len(item.content) > LONGEST_SENT_TEXT:
@@ -373,7 +376,7 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
             early_packages = ""
             if isinstance(resource, Packages):
                 early_packages = _compile_early_packages(resource, resources[index + 1 :])
-            yield _hide_old_content(resource, f"{_compile_apply(resource, index)}{early_packages}\n")
+            yield _add_step_variables(resource, f"{_compile_apply(resource, index)}{early_packages}\n")
 
 
 def _is_batched(item: Resource) -> TypeGuard[File | Directory]:
@@ -461,7 +464,7 @@ def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
     for index, resource in [*other_resources, *foreign_services]:
         # A revert restarts more services than `notify` lists: it includes the services whose restart was postponed.
         undone = replace(resource, notify=resource.list_notified(revert=True))
-        yield _hide_old_content(undone, f"{_compile_revert(undone, index)}\n")
+        yield _add_step_variables(undone, f"{_compile_revert(undone, index)}\n")
 
 
 def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
@@ -471,18 +474,22 @@ def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) ->
         yield (
             _compile_directory(item, index)
             if isinstance(item, Directory)
-            else _hide_old_content(item, _compile_diversion(item.path, index) + _compile_file(item, index, write))
+            else _add_step_variables(item, _compile_diversion(item.path, index) + _compile_file(item, index, write))
         )
     if write:
         yield "flush\n"
 
 
-def _hide_old_content(item: Resource, step: str) -> str:
-    """Return the shell code `step`, changed if necessary so that it does not print the resource's old content.
+def _add_step_variables(item: Resource, step: str) -> str:
+    """Return the shell code `step`, surrounded by the variables that apply only to this resource.
 
     The step of a file or block normally prints the old content, for a diff. The shell variable `hush` turns that off.
     It is set for secret content, and for a `FileReverted`, which never gets a diff.
     """
+    if isinstance(item, File | FileReverted) and (merge := item.merge):
+        variables = f"merge_source={merge.source_sha256} merge_undo={merge.undo} merge_remainder={_q(merge.remainder)}"
+        step = f"{variables}\n{step}merge_source= merge_undo=\n"
+
     is_hidden = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
     return f"hush=1\n{step}hush=\n" if is_hidden else step
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import field
+from enum import StrEnum
 from pathlib import Path
 from typing import BinaryIO
 
@@ -89,11 +90,34 @@ class Directory(Resource):
         return f"directory {self.path}"
 
 
+class MergeUndo(StrEnum):
+    """How a host takes mesosctl's settings out of a merged file."""
+
+    RESTORE = "restore"
+    """Nobody has edited the file, so the host restores its backup, or deletes a file that mesosctl has created."""
+    WRITE = "write"
+    """The host writes `Merge.remainder`."""
+    LEAVE = "leave"
+    """The file has none of mesosctl's settings."""
+
+
+@frozen(kw_only=True)
+class Merge:
+    """Describes a file of the site into which the control machine merges settings, such as Maven's settings.xml."""
+
+    source_sha256: str
+    """The checksum of the text that was merged. The host refuses to overwrite any other text."""
+    undo: MergeUndo
+    remainder: str = field(default="", repr=False)
+    """That text without mesosctl's settings."""
+
+
 @frozen(kw_only=True)
 class File(Resource):
     """A whole file. If a file already exists at the path, the host keeps a backup, which a revert restores.
 
-    Missing parent directories are created with mode 0755, and belong to root.
+    Missing parent directories are created with mode 0755, and belong to root. In the files that `site_lines.sh` lists,
+    lines that the site has added survive both a change and a revert.
     """
 
     path: str
@@ -103,6 +127,7 @@ class File(Resource):
     group: str = "root"
     secret: bool = False
     """Whether the file holds keys or passwords. If so, the host never sends the old content, and no diff is shown."""
+    merge: Merge | None = None
 
     @property
     def id(self) -> str:
@@ -114,6 +139,7 @@ class FileReverted(Resource):
     """A file that mesosctl no longer manages. The original is restored, or the file is removed if there was none."""
 
     path: str
+    merge: Merge | None = None
 
     @property
     def id(self) -> str:
@@ -125,7 +151,8 @@ class Block(Resource):
     """Lines that mesosctl manages at the end of a file that other programs or people edit too.
 
     The lines stand between two marker lines. The marker lines begin with `comment`, and contain `name` to distinguish
-    several blocks in one file. An empty `content` removes the block.
+    several blocks in one file. An empty `content` removes the block. In the files that `site_lines.sh` lists, other
+    settings between the markers survive.
 
     `mode`, `owner` and `group` normally apply only if the file has to be created. But if `mode` is private, such as
     0600, an existing file is made private too. It loses its permissions for group and others while it contains the

@@ -19,6 +19,7 @@ import pytest
 from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File
+from mesosctl.tasks.proxy import maven_settings
 from mesosctl.tasks.proxy import tools as proxy
 
 USER = "ann o'hara"
@@ -222,6 +223,10 @@ def test_apt(bench: Bench, tmp_path: Path) -> None:
 
 def test_maven(bench: Bench) -> None:
     maven, settings = need("mvn"), str(bench.files / "root/.m2/settings.xml")
+    # If this older proxy stayed active, Maven would use it for the addresses that bypass ours.
+    older = f"<proxy><id>older</id><host>127.0.0.1</host><port>{bench.proxy.port}</port></proxy></proxies>"
+    text = Path(settings).read_text().replace("</proxies>", older)
+    Path(settings).write_text(maven_settings.deactivate_others(text, ["http"]))
 
     def resolve(repository: str) -> None:
         project = bench.files / "project"

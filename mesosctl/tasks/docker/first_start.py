@@ -74,4 +74,9 @@ def list_leftovers(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the resource with which `reset` deletes daemon.json, if it only served an engine that is uninstalled."""
     engine = facts.docker_engine
     is_ours = engine.settings is not None and daemon_json.is_free_for_defaults(cluster, facts, engine.settings)
-    return [FileReverted(path=DAEMON_JSON)] if engine.ours and is_ours else []
+    if not (engine.ours and is_ours):
+        return []
+
+    mirrors = daemon_json.parse(engine.settings).get("registry-mirrors") or ()
+    has_mirrors_of_site = any(mirror not in (engine.own_mirrors or ()) for mirror in mirrors)
+    return [] if has_mirrors_of_site else [FileReverted(path=DAEMON_JSON)]

@@ -94,13 +94,16 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
     if not isinstance(file, File | Block) or not file.content:
         return [file]
     current_text = facts.proxy_files.docker.get(file.path, "")
-    if not docker_nodes.differs_only_in_nodes(cluster, current_text, file.content):
+    desired_text = file.content
+    if isinstance(file, Block) or "Written by mesosctl" in current_text:
+        current_text, desired_text = map(docker_nodes.select_own_lines, (current_text, desired_text))
+    if not docker_nodes.differs_only_in_nodes(cluster, current_text, desired_text):
         return [file]
 
     # `notify` lists the services to restart when the file changes. Move Docker from there to `postponed`.
     desired: list[Resource] = [replace(file, notify=(), postponed=file.notify)]
 
-    drop_in_changes = isinstance(file, File) and current_text != file.content
+    drop_in_changes = isinstance(file, File) and current_text != desired_text
     if drop_in_changes:
         desired.append(docker_nodes.make_systemd_reload(facts.docker_engine.service))
 

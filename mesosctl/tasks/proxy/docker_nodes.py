@@ -23,6 +23,12 @@ POSTPONEMENT_MESSAGE = "Docker is not restarted: the change to the nodes in its 
 
 _NO_PROXY_VALUE = re.compile(r"""^[^#\n]*\bNO_PROXY=["']?([^"'\s]*)""", re.MULTILINE)
 _NODE_COUNT_COMMENT = re.compile(r"^# Nodes at the end of NO_PROXY: (\d+)\.", re.MULTILINE)
+_OWN_LINE = re.compile(r'^(?:(?:export |Environment="?)?(?:https?|no)_proxy=|# Nodes at the end).*\n', re.I | re.M)
+
+
+def select_own_lines(text: str) -> str:
+    """Return the lines of Docker's file that have the proxy. The site may have added others, which stay as they are."""
+    return "".join(_OWN_LINE.findall(text))
 
 
 def parse_no_proxy(text: str) -> list[str]:

@@ -7,6 +7,7 @@ module `maven_settings` merges mesosctl's elements into the user's existing file
 from __future__ import annotations
 
 import base64
+import hashlib
 import re
 from collections.abc import Iterator
 from xml.etree import ElementTree
@@ -18,8 +19,9 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.home_files import HomeFile, HomeFileReverted
-from mesosctl.resources.types import Directory, File, FileReverted, Resource
+from mesosctl.resources.types import Directory, File, FileReverted, Merge, MergeUndo, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
+from mesosctl.tasks.common.notes import make_note
 from mesosctl.tasks.proxy import maven_settings, users
 from mesosctl.tasks.proxy.tool import (
     ProbePhase,
@@ -39,7 +41,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     maven_users = users.find_on_host(cluster, facts)
     if not _is_on(cluster):
-        return [_build_settings_removal(user) for user in maven_users]
+        return [_build_settings_removal(facts, user) for user in maven_users]
 
     # These files are skipped here. A safety check reports them to the operator.
     broken_files = find_unmergeable_files(cluster, facts)
@@ -78,22 +80,80 @@ def _settings_path(user: UserAccount) -> str:
 
 def _build_settings_file(cluster: Cluster, facts: Facts, user: UserAccount) -> list[Resource]:
     path = _settings_path(user)
-    content = _merge_our_proxies(cluster, facts.files.get(path, ""))
+    existing = facts.files.get(path, "")
+    # As for the other tools, a later `bootstrap` leaves a proxy alone that the site has activated since.
+    may_disable = facts.proxy_overrides.may_disable or path not in facts.ownership.paths
+    content = _merge_our_proxies(cluster, existing, may_disable=may_disable)
+    merge = _describe_merge(existing, facts.files.get(f"original {path}", ""))
 
     # `secret` hides the whole content from diffs. Masking only known passwords would not be enough, because the user's
     # own passwords and tokens can be in elements of any name.
     if user.is_root:
-        return [Directory(path=f"{user.home}/.m2"), File(path=path, content=content, mode="0600", secret=True)]
-    return [HomeFile(path=path, content=content, mode="0600", secret=True, writer=user)]
+        file = File(path=path, content=content, mode="0600", secret=True, merge=merge)
+        folder = Directory(path=f"{user.home}/.m2")
+        is_folder_of_site = bool(existing) and folder.path not in facts.ownership.paths
+        return [file] if is_folder_of_site else [folder, file]
+    return [HomeFile(path=path, content=content, mode="0600", secret=True, merge=merge, writer=user)]
 
 
-def _build_settings_removal(user: UserAccount) -> Resource:
-    path = _settings_path(user)
-    return FileReverted(path=path) if user.is_root else HomeFileReverted(path=path, writer=user)
+def _build_settings_removal(facts: Facts, user: UserAccount) -> Resource:
+    path, merge = _settings_path(user), None
+    if path in facts.ownership.paths:
+        try:
+            merge = _describe_merge(facts.files.get(path, ""), facts.files.get(f"original {path}", ""))
+        except maven_settings.InvalidSettings as error:
+            warning = f"warning: the proxy stays in {path} ({error.what}); repair the file, and run this again"
+            return make_note(f"proxy in {path}", warning)
+
+    if user.is_root:
+        return FileReverted(path=path, merge=merge)
+    return HomeFileReverted(path=path, merge=merge, writer=user)
+
+
+def _describe_merge(existing: str, original: str) -> Merge:
+    """Return how to undo mesosctl's changes to a settings.xml. `original` is the host's backup, or ""."""
+    checksum = hashlib.sha256(existing.encode(errors="surrogateescape")).hexdigest()
+    if not existing.strip():
+        return Merge(source_sha256=checksum, undo=MergeUndo.RESTORE)
+    if "mesosctl" not in existing:
+        return Merge(source_sha256=checksum, undo=MergeUndo.LEAVE)
+
+    remainder = maven_settings.unmerge(existing)
+    if maven_settings.is_unedited(remainder, original):
+        return Merge(source_sha256=checksum, undo=MergeUndo.RESTORE)
+    return Merge(source_sha256=checksum, undo=MergeUndo.WRITE, remainder=remainder)
+
+
+def list_older_exceptions(cluster: Cluster, facts: Facts) -> dict[str, list[str]]:
+    """Return, by path, the `nonProxyHosts` of the site's proxies that mesosctl's replace, as entries for `no_proxy`."""
+    exceptions: dict[str, list[str]] = {}
+    for user in users.find_on_host(cluster, facts) if _is_on(cluster) else ():
+        path = _settings_path(user)
+        try:
+            proxies = maven_settings.active_proxies(maven_settings.unmerge(facts.files.get(path, "")))
+        except (maven_settings.InvalidSettings, ElementTree.ParseError):
+            continue  # a safety check reports it
+
+        replaced = [fields for protocol in _list_protocols(cluster) for fields in proxies.get(protocol, ())]
+        patterns = "|".join(fields.get("nonProxyHosts", "") for fields in replaced)
+        exceptions[path] = [_convert_wildcard(pattern) for pattern in re.findall(r"[^|,\s]+", patterns)]
+    return exceptions
+
+
+def _convert_wildcard(pattern: str) -> str:
+    """Return a pattern such as `10.1.*` as a network, and any other pattern unchanged."""
+    if not re.fullmatch(r"(\d+\.){1,3}\*(\.\*)*", pattern):
+        return pattern
+    octets = re.findall(r"\d+", pattern)
+    return f"{'.'.join([*octets, '0', '0', '0'][:4])}/{8 * len(octets)}"
+
+
+def _list_protocols(cluster: Cluster) -> list[str]:
+    return [protocol for protocol, url in (("http", cluster.proxy.http), ("https", cluster.proxy.https)) if url]
 
 
 @once_per_cluster  # most hosts have the same file, or none
-def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
+def _merge_our_proxies(cluster: Cluster, existing: str, *, may_disable: bool) -> str:
     """Return the text of the settings.xml `existing`, with the inventory's proxies merged into it."""
     proxy = cluster.proxy
     # For https, Maven falls back to the http proxy by itself.
@@ -106,7 +166,8 @@ def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
         password=proxy_url.password(proxy),
         non_proxy_hosts=no_proxy.format_for_java(cluster),
     )
-    return maven_settings.merge(existing, elements.rstrip("\n"))
+    merged = maven_settings.merge(existing, elements.rstrip("\n"))
+    return maven_settings.deactivate_others(merged, _list_protocols(cluster)) if may_disable else merged
 
 
 def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:

@@ -1,7 +1,7 @@
 """Merges mesosctl's `<proxy>` elements into a user's Maven settings.xml, and reads the proxies in such a file.
 
-Only the `<proxy>` elements with mesosctl's ids are replaced. The file is edited as bytes, so all other elements,
-comments and formatting stay exactly as they are. Format:
+Only the `<proxy>` elements with mesosctl's ids are replaced, and other proxies are deactivated. The file is edited as
+bytes, so all other elements, comments and formatting stay exactly as they are. Format:
 https://maven.apache.org/ref/current/maven-settings/settings.html
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import codecs
 import re
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from xml.etree import ElementTree
 from xml.parsers import expat
@@ -19,6 +20,10 @@ from mesosctl.support.frozen import frozen
 OUR_PROXY_IDS = ("mesosctl-http", "mesosctl-https")
 EMPTY_SETTINGS = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
 _DECLARED_ENCODING = re.compile(r"""\A(<\?xml[^>]*encoding\s*=\s*["'])([\w.-]+)""")
+_DEACTIVATION = re.compile(r"(<active>false</active>)?<!-- disabled by mesosctl(?:, was (<active.*?))? -->", re.DOTALL)
+"""Matches what `deactivate_others` writes. The first group is missing if somebody has activated the proxy again."""
+_PROXY_PATH = ["settings", "proxies", "proxy"]
+_ADDED_PROXIES = "\n  <proxies>\n  </proxies>"
 
 
 class InvalidSettings(MesosctlError):
@@ -39,6 +44,15 @@ class _Tag:
 
 
 @dataclass(slots=True)
+class _Proxy:
+    """A `<proxy>` element."""
+
+    active_span: tuple[int, int]
+    """The offsets of its `<active>` element, or of the place for one."""
+    fields: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
 class _Positions:
     """Where `<settings>`, the first `<proxies>` and mesosctl's own `<proxy>` elements are in a file."""
 
@@ -46,6 +60,7 @@ class _Positions:
     proxies: _Tag | None = None
     ours: list[tuple[int, int]] = field(default_factory=list)
     """The start and end offsets of mesosctl's `<proxy>` elements, including the white space before each."""
+    others: list[_Proxy] = field(default_factory=list)
 
 
 def merge(existing: str, proxies: str) -> str:
@@ -56,11 +71,7 @@ def merge(existing: str, proxies: str) -> str:
 
     A file that is not valid UTF-8 is converted to it, which means the same to Maven.
     """
-    try:
-        data = (existing if existing.strip() else EMPTY_SETTINGS).encode()
-    except UnicodeEncodeError:
-        data = _convert_to_utf8(existing.encode(errors="surrogateescape"))
-
+    data = _encode(existing)
     positions = _locate_elements(data)
     text = f"\n{proxies}".encode()
     # Each edit is (start, end, replacement). If the file has `<proxies>`, delete our old elements and insert the new
@@ -74,6 +85,53 @@ def merge(existing: str, proxies: str) -> str:
     else:
         raise InvalidSettings("the document element is not <settings>")
 
+    return _apply_edits(data, edits)
+
+
+def deactivate_others(settings: str, protocols: Collection[str]) -> str:
+    """Return the settings with the site's proxies for these protocols deactivated.
+
+    It is not enough that mesosctl's proxy comes first: for a host in its `nonProxyHosts`, Maven uses the next proxy.
+    """
+    data = _reactivate(settings).encode()
+    edits = []
+    for proxy in _locate_elements(data).others:
+        is_active = proxy.fields.get("active", "").strip().lower() != "false"
+        if is_active and proxy.fields.get("protocol", "http").strip().lower() in protocols:
+            start, end = proxy.active_span
+            former = re.sub(rb"(?s)<!--.*?-->", b"", data[start:end])  # comments cannot be nested
+            note = b", was " + former if former else b""
+            edits.append((start, end, b"<active>false</active><!-- disabled by mesosctl" + note + b" -->"))
+    return _apply_edits(data, edits)
+
+
+def unmerge(existing: str) -> str:
+    """Return a settings.xml without the changes of `merge` and `deactivate_others`. Raise InvalidSettings if broken."""
+    data = _encode(existing)
+    without_ours = _apply_edits(data, [(start, end, b"") for start, end in _locate_elements(data).ours])
+    return _reactivate(without_ours.replace(_ADDED_PROXIES, "", 1))
+
+
+def is_unedited(remainder: str, original: str) -> bool:
+    """Return whether a result of `unmerge` is the original file, except for what a merge converts or expands."""
+    try:
+        return remainder == unmerge(merge(original, f"<proxy><id>{OUR_PROXY_IDS[0]}</id></proxy>"))
+    except InvalidSettings:
+        return False
+
+
+def _reactivate(settings: str) -> str:
+    return _DEACTIVATION.sub(lambda match: (match[2] or "") if match[1] else "", settings)
+
+
+def _encode(existing: str) -> bytes:
+    try:
+        return (existing if existing.strip() else EMPTY_SETTINGS).encode()
+    except UnicodeEncodeError:
+        return _convert_to_utf8(existing.encode(errors="surrogateescape"))
+
+
+def _apply_edits(data: bytes, edits: list[tuple[int, int, bytes]]) -> str:
     # Apply the edits from the end of the file, so that no edit shifts the offsets of another.
     for start, end, replacement in sorted(edits, reverse=True):
         data = data[:start] + replacement + data[end:]
@@ -129,7 +187,7 @@ def _locate_elements(data: bytes) -> _Positions:
     positions = _Positions()
     open_elements: list[str] = []
     start_offsets: list[int] = []
-    id_parts: list[str] = []
+    proxies: list[_Proxy] = []
     # `merge` has encoded the text as UTF-8, so the parser must ignore any other encoding in the XML declaration.
     parser = expat.ParserCreate("utf-8")
 
@@ -141,19 +199,27 @@ def _locate_elements(data: bytes) -> _Positions:
             positions.root = _scan_start_tag(data, offset)
         elif open_elements == ["settings", "proxies"] and positions.proxies is None:
             positions.proxies = _scan_start_tag(data, offset)
-        elif open_elements == ["settings", "proxies", "proxy"]:
-            id_parts.clear()
+        elif open_elements == _PROXY_PATH:
+            tag = _scan_start_tag(data, offset)
+            proxies.append(_Proxy(active_span=(tag.end, tag.end)))
 
     def on_text(characters: str) -> None:
-        if open_elements == ["settings", "proxies", "proxy", "id"]:
-            id_parts.append(characters)
+        if open_elements[:-1] == _PROXY_PATH:
+            fields, name = proxies[-1].fields, open_elements[-1]
+            fields[name] = fields.get(name, "") + characters
+
+    def find_end(start: int) -> int:
+        tag = _scan_start_tag(data, start)
+        return tag.end if tag.empty else data.index(b">", parser.CurrentByteIndex) + 1
 
     def on_end_tag(name: str) -> None:
         start = start_offsets.pop()
-        if open_elements == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in OUR_PROXY_IDS:
-            end = data.index(b">", parser.CurrentByteIndex) + 1
-            whitespace_length = len(data[:start]) - len(data[:start].rstrip())
-            positions.ours.append((start - whitespace_length, end))
+        if open_elements == [*_PROXY_PATH, "active"]:
+            proxies[-1].active_span = (start, find_end(start))
+        elif open_elements == _PROXY_PATH and proxies[-1].fields.get("id", "").strip() in OUR_PROXY_IDS:
+            positions.ours.append((len(data[:start].rstrip()), find_end(start)))
+        elif open_elements == _PROXY_PATH and proxies[-1].fields:
+            positions.others.append(proxies[-1])
         open_elements.pop()
 
     parser.StartElementHandler = on_start_tag

@@ -79,7 +79,10 @@ def test_an_existing_engine_is_only_checked(bridge_mtu, severity):
     assert check(facts).severity is severity
 
 
-@pytest.mark.parametrize(("text", "count"), [('{"mtu": 1400}', 1), ('{"mtu": 1400, "debug": true}', 0), (None, 0)])
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [('{"mtu": 1400}', 1), ('{"mtu": 1400, "debug": true}', 0), ('{"registry-mirrors": ["https://m"]}', 0), (None, 0)],
+)
 def test_reset_deletes_the_file_unless_somebody_has_taken_it_over(text, count):
     facts = replace(make_facts(engine=DockerFacts(ours=True, settings=text)), ownership=OURS)
     assert len(first_start.list_leftovers(CLUSTER, facts)) == count

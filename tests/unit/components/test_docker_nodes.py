@@ -101,9 +101,9 @@ def test_any_other_change_restarts_docker_even_if_a_node_joins_too(facts, change
     assert docker_nodes.make_postponement_note() not in resources
 
 
-def test_a_line_that_was_added_by_hand_is_removed_with_a_restart(facts):
+def test_a_line_that_was_added_by_hand_causes_no_restart(facts):
     files = {path: f"{content}Environment=A=b\n" for path, content in written(cluster(), facts).items()}
-    assert restarts_docker(planned(cluster(), facts, files))
+    assert not restarts_docker(planned(cluster(OTHER_NODES["joins"]), facts, files))
 
 
 def test_a_second_run_announces_and_reloads_nothing(facts):

@@ -295,8 +295,20 @@ def test_maven_merge_keeps_what_is_foreign(existing: str) -> None:
     assert "<password>other</password>" in changed
     assert "p@" not in changed
     if existing == FOREIGN:
-        without = maven_settings.merge(once, "")
-        assert without.replace("<proxies>\n\n", "<proxies>\n") == FOREIGN
+        assert maven_settings.unmerge(once) == FOREIGN
+    assert maven_settings.is_unedited(maven_settings.unmerge(once), existing)
+
+
+@pytest.mark.parametrize("active", ["", "<active>true</active>", "<active>\n true </active>"])
+def test_an_older_proxy_of_maven_is_deactivated_and_its_exceptions_are_listed(active: str) -> None:
+    path, exceptions = "/root/.m2/settings.xml", "<nonProxyHosts>*.corp|10.1.*|repo</nonProxyHosts>"
+    existing = f"<settings><proxies><proxy><id>old</id>{active}{exceptions}</proxy></proxies></settings>"
+    facts = replace(make_typical_facts("debian"), files={path: existing})
+    merged = content(resources(cluster(), facts), f"file {path}")
+
+    assert [proxy["id"] for proxy in maven_settings.active_proxies(merged)["http"]] == ["mesosctl-http"]
+    assert maven_settings.unmerge(merged) == existing
+    assert maven.list_older_exceptions(cluster(), facts) == {path: ["*.corp", "10.1.0.0/16", "repo"]}
 
 
 @pytest.mark.parametrize("existing", ["<settings>", "not xml", "<project></project>", "<settings>\udce9</settings>"])

@@ -1,0 +1,92 @@
+# Tells mesosctl's lines from those that the site has added to one of its files or blocks. A part of the prelude: see
+# prelude.sh. `git config`, for example, writes into our block, because that has the last section [http].
+#
+# A line is ours if it has a setting that we manage, whatever its value. That needs no record of what we wrote, so it also
+# works on the files of earlier releases. A pattern must therefore keep matching whatever any release has written.
+
+# find_own_lines PATH: sets the patterns _own_lines, and _headers for the lines that begin a section. Fails for other
+# files, in which all of the file or block is ours.
+#
+# _own_lines is matched against `PLACE>LINE` in lower case, with any indentation as one space. PLACE is the header of the
+# line's section. Without one, it is `top` for the first line, and `heading` for the line after "Written by mesosctl".
+find_own_lines() {
+	_headers=
+	case $1 in
+	/etc/gitconfig) _headers='^ ?\[' _own_lines='^.http.*> ?proxy *=|> ?gitproxy *= *("none for .*"|[^ ]*)$' ;;
+	/etc/dnf/dnf.conf | /etc/yum.conf) _headers='^\[' _own_lines='^.main.>proxy(_username|_password)? *=' ;;
+	/etc/wgetrc | */.wgetrc) _own_lines='>(use|https?|ftp|no)_proxy *=' ;;
+	/etc/wget2rc) _own_lines='>(https?|no)-proxy(-user|-password)? *=' ;;
+	/etc/ssh/ssh_config*) _headers='^ ?(host|match) ' _own_lines='^host \*$|> ?#|^match localuser root .*> (port|identityfile) ' ;;
+	/etc/apparmor.d/*) _own_lines='>/run/mesos' ;;
+	/etc/default/docker | /etc/sysconfig/docker) _own_lines='>((export )?(https?|no)_proxy=|# nodes at the end)' ;;
+	/etc/systemd/*/http-proxy.conf) _headers='^\[' _own_lines='>(environment="?(https?|no)_proxy=|# nodes at the end)' ;;
+	/etc/systemd/*/mesosctl-shutdown.conf) _headers='^\[' _own_lines='>execstop=.*mesosctl' ;;
+	/etc/profile.d/proxy.sh) _own_lines='>((export |unset )?(https?|ftp|no)_proxy([= ]|$)|# shellcheck shell)' ;;
+	/etc/apt/*/90mesosctl-proxy) _own_lines='>acquire::(https?|ftp)::proxy[ :]' ;;
+	/etc/sudoers.d/mesosctl-proxy) _own_lines='>defaults env_keep.*http_proxy' ;;
+	/etc/security/*/mesosctl.conf) _own_lines='>(\*|root)[ 	]+(soft|hard|-)[ 	]+(nofile|nproc)' ;;
+	/etc/needrestart/*/mesosctl.conf) _own_lines='qr..(.zookeeper|mesos-)' ;;
+	/etc/apt/*/docker.list | /etc/apt/*/mesos.list) _own_lines='^heading>' ;;
+	/etc/yum.repos.d/docker-ce.repo | /etc/yum.repos.d/mesos.repo) _headers='^\[' _own_lines='^.(mesos|docker-ce-[a-z]*).>' ;;
+	/etc/ld.so.conf.d/mesos.conf) _own_lines='^top>' ;;
+	*) return 1 ;;
+	esac
+}
+
+# select_lines own|site [BEGIN END]: prints that part of standard input, by the patterns of `find_own_lines`. With the
+# markers of a block, all lines outside it are the site's. Each setting stays in its section, even if the header was ours.
+select_lines() {
+	own=$_own_lines headers=$_headers awk -v part="$1" -v first="${2-}" -v last="${3-}" '
+		BEGIN { inside = first == ""; wants_own = part == "own"; position = "top" }
+		first != "" && $0 == (inside ? last : first) { inside = !inside; if (wants_own) print; next }
+		{ text = tolower($0); sub(/^[ \t]+/, " ", text); sub(/[ \t\r]+$/, "", text) }
+
+		# A header waits for the first line that needs it. git also allows a setting on the same line.
+		ENVIRON["headers"] != "" && text ~ ENVIRON["headers"] {
+			section = text; header = $0
+			if (wants_own ? (inside && text ~ ENVIRON["own"]) : (!inside || text ~ /^ ?\[.*[^]]$/)) print (printed = header)
+			next
+		}
+		{
+			is_heading = /Written by mesosctl/
+			is_own = inside && (is_heading || ((section == "" ? position : section) ">" text) ~ ENVIRON["own"])
+			position = is_heading ? "heading" : ""
+		}
+		is_own == wants_own {
+			if (header != printed && (is_own || text !~ /^ ?([#;]|$)/)) print (printed = header)
+			print
+		}'
+}
+
+# read_site_lines PATH: for a file that we write as a whole. Sets _site_lines to what the site has added to it, or
+# _is_site_file if the site has written all of it.
+read_site_lines() {
+	_site_lines= _is_site_file=
+	[ -f "$1" ] && [ -s "$1" ] && find_own_lines "$1" || return 0
+
+	case $1 in
+	*mesosctl*) ;;
+	/etc/ld.so.conf.d/*) recorded "created $1" || recorded "original $1" || _is_site_file=1 ;;
+	*) grep -q 'Written by mesosctl' "$1" || _is_site_file=1 ;;
+	esac
+	[ -n "$_is_site_file" ] || _site_lines=$(select_lines site <"$1") || _is_site_file=1
+}
+
+# leave_to_site INDEX PATH: forgets that we have created or replaced a file. Its folders are no longer ours either.
+leave_to_site() {
+	forget "$1" "original $2"
+	rm -f "$S/original/$(printf %s "$2" | tr / %)"
+	forget "$1" "unended $2"
+
+	_p=$2
+	while [ -n "$_p" ]; do
+		forget "$1" "created $_p"
+		_p=${_p%/*}
+	done
+}
+
+# require_merged_text INDEX PATH CHECKSUM: fails if the file was edited after the control machine had read it. The program
+# sets merge_source, merge_undo and merge_remainder around the step of a resource with a `Merge` (see types.py).
+require_merged_text() {
+	[ "$3" = "$merge_source  -" ] || fail "$1" "$2 has changed since this run began; run it again"
+}
