@@ -158,7 +158,7 @@ class LazyGroup(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command that `args` begins with.
 
-        Fail with a hint if the command is unknown, or cannot run on this operating system.
+        Fail with a hint if the command is unknown, cannot run on this operating system, or has an empty target.
         """
         if args and args[0] in HINTS:
             ctx.fail(f"there is no command {args[0]}: {HINTS[args[0]]}")
@@ -176,7 +176,13 @@ class LazyGroup(click.Group):
             raise RefusedError("native Windows is not supported; run mesosctl in WSL 2")
         if args and args[0] in ("dev", "lab") and sys.platform != "linux":
             raise RefusedError(f"`{args[0]}` needs Linux; run it on a Linux machine or in a virtual machine")
-        return super().resolve_command(ctx, args)
+
+        name, command, arguments = super().resolve_command(ctx, args)
+        if command and not ctx.resilient_parsing:
+            from mesosctl.cli.empty_values import check_empty_values
+
+            check_empty_values(ctx, command, arguments)
+        return name, command, arguments
 
     def invoke(self, ctx: click.Context) -> object:
         """Run the command.

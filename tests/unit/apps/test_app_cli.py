@@ -65,7 +65,7 @@ def test_nothing_heavy_is_imported() -> None:
         (["list", "-m", "http://127.0.0.1:1", "--user", "ops:secret"], ExitCode.USAGE, "env:NAME or file:PATH"),
         (["list", "-m", "http://127.0.0.1:1", "--user", "ops"], ExitCode.USAGE, "ops:env:VARIABLE"),
         (["list", "-m", "http://127.0.0.1:1", "--via-ssh", "-i", "none.yaml"], ExitCode.INVALID_INVENTORY, "none.yaml"),
-        (["destroy", "--group", "", "-y", "-m", "http://127.0.0.1:1"], ExitCode.USAGE, "name of the group is empty"),
+        (["destroy", "--group", "", "-y", "-m", "http://127.0.0.1:1"], ExitCode.USAGE, "ID is empty"),
         (["delete", "web"], ExitCode.USAGE, "did you mean destroy?"),
         (["logs", "web", "--tail", "2", "-m", "http://127.0.0.1:1"], ExitCode.FAILED, "nothing is listening"),
         (["exec", "web", "-it", "-m", "http://127.0.0.1:1", "--", "sh"], ExitCode.NOT_EXECUTED, "nothing is listening"),
