@@ -72,6 +72,8 @@ class StoredVolume(Volume):
     empty: bool = False
     used_by: tuple[str, ...] = ()
     """The ids of the executors that use the volume."""
+    mounts: tuple[str, ...] = ()
+    """For an entry, the mount points in its data. The agent does not delete an entry that has any."""
     trash_room: int | None = None
     """How many more bytes fit on the disk before it reaches `trash_limit`, or None if there is no limit."""
     room_until_filling: int | None = None
@@ -334,6 +336,7 @@ def _parse_stored_volume(host: str, document: Json) -> StoredVolume:
         since=document.get("trashed") or document.get("created"),
         expires=document.get("expires"),
         claim=document.get("claim", ""),
+        mounts=tuple(document.get("mounts", ())),
         empty=document.get("empty", False),
         used_by=tuple(document.get("used_by", ())),
         trash_room=document.get("trash_room"),

@@ -14,7 +14,6 @@ from __future__ import annotations
 import json
 import os
 import secrets
-import shutil
 import signal
 import socket
 import subprocess
@@ -31,6 +30,7 @@ from mesosctl.dev.docker import DEFAULT_SOCKET, find_reachable_socket, remove_co
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState, state_home
+from mesosctl.shared.trees import delete_tree
 from mesosctl.support.atomic_files import write_atomically
 from mesosctl.support.polling import wait_until
 
@@ -178,7 +178,8 @@ def stop(cluster: DevCluster) -> None:
             remove_containers(cluster.docker_socket, f"{cluster.folder}/agent")
         _record_path().unlink(missing_ok=True)
         if not cluster.keep:
-            shutil.rmtree(cluster.folder, ignore_errors=True)
+            with suppress(OSError):
+                delete_tree(cluster.folder)
 
 
 def was_stopped(cluster: DevCluster) -> bool:

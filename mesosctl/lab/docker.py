@@ -15,11 +15,13 @@ import subprocess
 import tarfile
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.lab.state import MACHINE_STATE, Progress
+from mesosctl.shared.trees import delete_tree
 from mesosctl.support.polling import wait_until
 
 
@@ -168,7 +170,8 @@ def _start_own_engine(progress: Progress) -> DockerEngine:
     if not _has_labs():
         # dockerd 20.10 panics at its start if it was killed while it created or removed a network. Deleting its stored
         # networks cures that, and is safe whenever no lab needs the networks.
-        shutil.rmtree(DATA_DIR / "network", ignore_errors=True)
+        with suppress(OSError):
+            delete_tree(DATA_DIR / "network")
 
     log = MACHINE_STATE / "dockerd.log"
     command = [

@@ -33,6 +33,7 @@ from mesosctl.lab.builds import (
 )
 from mesosctl.lab.docker import INSTALL_COMMAND, DockerEngine
 from mesosctl.lab.state import MACHINE_STATE, Progress
+from mesosctl.shared.trees import delete_tree, list_mounts
 
 REPOSITORY = "mesosctl-lab"
 NGINX = "mesosctl-lab-nginx"
@@ -205,12 +206,9 @@ def remove_build_folder(folder: Path) -> None:
 
     A killed build may have left file systems such as /proc mounted in the folder. These are unmounted first.
     """
-    # The fifth field is the mount point.
-    mounts = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]
-    for mount in reversed(mounts):
-        if Path(mount).is_relative_to(folder):
-            subprocess.run(["umount", "--lazy", mount], check=True)
-    shutil.rmtree(folder)
+    for mount in reversed(list_mounts(folder)):
+        subprocess.run(["umount", "--lazy", mount], check=True)
+    delete_tree(folder)
 
 
 def _place_files(root: Path, source: PackageSource) -> None:

@@ -8,14 +8,14 @@ correct even after a crash.
 from __future__ import annotations
 
 import fcntl
-import shutil
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from mesosctl.model.private_files import write_private
 from mesosctl.model.state import state_home
+from mesosctl.shared.trees import delete_tree
 
 MACHINE_STATE = Path("/var/lib/mesosctl-lab")
 """The folder for what all labs share: locks, image builds, and the data of mesosctl's private Docker engine."""
@@ -71,7 +71,8 @@ class LabState:
         return private.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
 
     def remove(self) -> None:
-        shutil.rmtree(self.directory, ignore_errors=True)
+        with suppress(OSError):
+            delete_tree(self.directory)
 
 
 def lab_state(name: str) -> LabState:

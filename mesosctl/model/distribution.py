@@ -220,6 +220,8 @@ class Capability(Enum):
     """DNS names and virtual IP addresses for tasks."""
     TRASH = auto()
     """Agents keep destroyed persistent volumes for a while, so that they can be restored."""
+    PRIVATE_MOUNTS = auto()
+    """What an agent mounts in a sandbox is visible only to the task, and not to the host."""
     DOCKER_EXEC = auto()
     """Agents run commands in Docker tasks, so that `app exec` needs no SSH."""
     DOCKER_RESTART = auto()

@@ -29,7 +29,8 @@ archive() {
 
 # unpack_beside INDEX: verifies the upload, and unpacks it into a new folder, so that a failure leaves the old one whole.
 unpack_beside() {
-	rm -rf "$_archive_new"
+	_out=$(refuse_mounts "$_archive_path" 2>&1 && delete_tree "$_archive_new" "$_archive_path.mesosctl-old" 2>&1) ||
+		fail "$1" "cannot replace $_archive_path" "$_out"
 	_is=$(sha256sum "$_archive_upload" 2>&1) || fail "$1" "the archive did not arrive" "$_is"
 	[ "${_is%% *}" = "$_archive_sum" ] || fail "$1" "the archive that arrived has another SHA-256: ${_is%% *}"
 
@@ -53,7 +54,6 @@ replace_unpacked() {
 	if [ -e "$_archive_path" ]; then
 		recorded "created $_archive_path" || [ -f "$_archive_path/.mesosctl-archive" ] ||
 			fail "$1" "$_archive_path exists and was not unpacked here"
-		rm -rf "$_archive_path.mesosctl-old"
 		mv "$_archive_path" "$_archive_path.mesosctl-old"
 	fi
 
@@ -64,7 +64,7 @@ replace_unpacked() {
 	durable $S/manifest "${_archive_path%/*}/"
 
 	label "-R $_archive_path"
-	rm -rf "$_archive_path.mesosctl-old" "$_archive_upload"
+	delete_tree "$_archive_path.mesosctl-old" "$_archive_upload"
 }
 
 # is_emptied FOLDER: whether a power cut has taken the content of what was unpacked. Up to 0.5, only the marker was synced.
@@ -109,7 +109,7 @@ unarchive() {
 	if ! recorded "created $2"; then say "$1" ok; return; fi
 	if is_dry_run; then say "$1" pending remove; return; fi
 
-	remove_unpacked "$2"
+	_out=$(remove_unpacked "$2" 2>&1) || fail "$1" "cannot remove $2" "$_out"
 	forget "$1" "created $2"
 	ascend "$1" "$2"
 	say "$1" changed remove
@@ -118,5 +118,5 @@ unarchive() {
 # remove_unpacked PATH: waits for a warm-up, which would create folders again.
 remove_unpacked() {
 	[ ! -d "$1" ] || flock -w 120 "$1" true 2>/dev/null
-	rm -rf "$1"
+	delete_tree "$1"
 }

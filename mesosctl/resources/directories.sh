@@ -50,7 +50,7 @@ has_own_entries() { ! own_entries "$1" "$2" false; }
 
 # delete_entry PATH DIRECTORY: for own_entries. The folder between the two goes with its last entry.
 delete_entry() {
-	find "$1" -xdev -delete || return
+	delete_tree "$1" || return
 	[ "${1%/*}" = "$2" ] || rmdir "${1%/*}" 2>/dev/null || :
 }
 

@@ -43,7 +43,7 @@ judge_unit() {
 # objection PATH CONTENT: prints what the tool that reads PATH has against the content of the file CONTENT there.
 objection() {
 	C=/run/mesosctl-check
-	rm -rf $C
+	delete_tree $C
 	mkdir -p $C/d
 	printf 'Dir::Etc::Parts "%s";\n' $C/d >$C/apt.conf
 	case $1 in
@@ -57,7 +57,7 @@ objection() {
 	0 | 127) ;;
 	*) printf '%s\n' "$_words" | sed -e "s|$2|$1|g" -e "s|$C/d/|${1%/*}/|g" -e "s|$C/|/etc/systemd/system/|g" | awk '!seen[$0]++' ;;
 	esac
-	rm -rf $C
+	delete_tree $C
 }
 
 # acceptable INDEX PATH CONTENT: whether PATH may get the content of the file CONTENT. Sets _objection, the words of the

@@ -164,12 +164,12 @@ with_working_sources() {
 	esac
 
 	_first_out=$_out _lists=/var/lib/apt/mesosctl-lists
-	rm -rf $_lists && mkdir -m 755 $_lists $_lists/partial || return 1
+	delete_tree $_lists && mkdir -m 755 $_lists $_lists/partial || return 1
 	working_lists="-o Dir::State::Lists=$_lists -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o Acquire::Languages=none"
 	apt_update "$_resource"
 	"$@"
 	_status=$? working_lists= _out=$_first_out$nl$_out
-	rm -rf $_lists
+	delete_tree $_lists
 	return $_status
 }
 

@@ -1,5 +1,5 @@
 # The prelude: the shell functions with which a program checks and changes a host. program.py sends those that a program
-# needs, without comments. They use POSIX sh, coreutils, sed, grep, and the tools of what they manage.
+# needs, without comments. They use POSIX sh, coreutils, sed, grep, awk, and the tools of what they manage.
 #
 # This file has what all resources share, and the two simplest: commands and accounts. The others have a file each, such
 # as files.sh, blocks.sh, packages.sh and services.sh.

@@ -59,6 +59,7 @@ PRELUDE_FILES = (
     "home_files",
     "archives",
     "directories",
+    "trees",
     "file_checks",
     "package_locks",
     "packages",

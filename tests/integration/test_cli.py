@@ -117,6 +117,15 @@ def test_bootstrap_and_reset_leave_the_host_as_it_was(site: Site) -> None:
     site.mesosctl("reset", "--yes-really", site.lab.name)
     assert site.sh("pgrep -f '[Q]uorumPeer|[m]esosctl.runtime' || :") == ""
     assert site.sh("ls /var/lib/zookeeper/version-2")
+
+    mounted = "'/var/lib/zookeeper/version-2/of the site'"
+    site.sh(f"mkdir -p /srv/archive/2026 {mounted} && mount --bind /srv/archive {mounted}")
+    try:
+        refused = site.mesosctl("reset", "--data", "--yes-really", site.lab.name, expect=ExitCode.REFUSED)
+        assert f"umount {mounted}" in refused.stderr
+    finally:
+        site.sh(f"umount {mounted} && rmdir /srv/archive/2026 /srv/archive")
+
     site.mesosctl("reset", "--data", "--yes-really", site.lab.name)
     assert site.sh(DIGESTS) == before
 

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, RLimitInfo
 from mesosctl.runtime.protocol.resources import Value, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
+from mesosctl.shared.trees import measure_tree
 from tests.helpers.ports import free_port
 from tests.helpers.waiting import eventually
 from tests.integration.agent import running_agent

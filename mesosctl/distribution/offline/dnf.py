@@ -21,6 +21,7 @@ from pathlib import Path
 from mesosctl.distribution.offline.contents import TargetSystem
 from mesosctl.distribution.offline.root import Download, PackageRoot, Progress, SignedRepository
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.shared.trees import delete_tree
 
 DNF_VARIABLES_DIR = Path("/etc/dnf/vars")
 FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
@@ -66,8 +67,7 @@ class DnfRoot(PackageRoot):
         self._downloads_by_packages: dict[tuple[str, ...], set[Download]] = {}
         # An interrupted run may have imported signing keys that are no longer wanted, so delete that run's working
         # files. Only the downloaded rpms are kept.
-        if self._work.exists():
-            shutil.rmtree(self._work)
+        delete_tree(self._work)
         self._rpms.mkdir(parents=True, exist_ok=True)
         self._work.mkdir(mode=0o700)  # repositories may have passwords
         with (self._work / "bundle.repo").open("w") as file:
@@ -115,7 +115,7 @@ class DnfRoot(PackageRoot):
         """
         downloaded = self._find_downloaded_rpms()
         repository_dir = self._work / "repository"
-        shutil.rmtree(repository_dir, ignore_errors=True)
+        delete_tree(repository_dir)
         repository_dir.mkdir()
 
         files: dict[str, Path] = {}

@@ -412,7 +412,7 @@ class BundleSource:
             if cluster.tasks.image_retention:
                 resources.append(_protect_from_pruning(client, image.name))
 
-        cleanup = f"rm -rf {PACKAGE_SOURCE_DIR} {UPLOAD_DIR}/*.tar"
+        cleanup = f"delete_tree {PACKAGE_SOURCE_DIR} {UPLOAD_DIR}/*.tar"
         return [
             *resources,
             Command(name="cleanup of uploaded files", check=f"[ ! -d {PACKAGE_SOURCE_DIR} ]", apply=cleanup),

@@ -44,7 +44,7 @@ apt_source() {
 }
 
 dnf_source() {
-	rm -rf "$1/repodata" "$1/cache" &&
+	delete_tree "$1/repodata" "$1/cache" &&
 		printf %s "$2" | base64 -d | untar "$1" &&
 		cat >"$1/bundle.repo" <<-END &&
 			[mesosctl-bundle]

@@ -9,7 +9,7 @@ done
 if ! (cd "$source" && printf %s "$sums" | sha256sum --check --quiet); then
 	# damaged parts have to be sent again
 	# shellcheck disable=SC2086 # a pattern
-	rm -rf "$source" $archives
+	delete_tree "$source" $archives
 	exit 1
 fi
 if [ -n "$index" ]; then

@@ -210,6 +210,7 @@ def plan_departure(
         steps = reset.build_steps(leaving_context.limit, data=True, keep_access=frozenset())
         report = leaving_context.dry_run_steps(steps, revert=True)
         raise_if_failed(report, f"if {host.name} is permanently lost, add --force")
+        reset.refuse_mounted_folders(leaving_context, data=True)
         plan = replace(
             plan, changes=[*plan.changes, PlannedRun(leaving_context, steps, revert=True)], dry_runs=[report]
         )

@@ -406,7 +406,8 @@ def _resources_to_copy_data(plan: Rebuild, cluster: Cluster, host: Host, facts: 
         path = f"{folder}/{plan.copy_name}"
         source, target, partial_copy = sh(f"{folder}/version-2"), sh(path), sh(f"{path}.partial")
         apply = (
-            f"rm -rf {partial_copy} && cp -a {source} {partial_copy} && sync -f {source} && mv {partial_copy} {target}"
+            f"delete_tree {partial_copy} && cp -a {source} {partial_copy} && "
+            f"sync -f {source} && mv {partial_copy} {target}"
         )
         copies.append(Command(name=f"copy {path}", check=f"[ -d {target} ]", apply=apply))
     return copies

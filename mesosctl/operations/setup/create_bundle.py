@@ -7,7 +7,6 @@ everything to one file, the "bundle". It runs on the operator's machine, and cha
 from __future__ import annotations
 
 import hashlib
-import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
@@ -25,6 +24,7 @@ from mesosctl.model import Cluster
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.local import LocalOperation
+from mesosctl.shared.trees import delete_tree
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,7 +96,7 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
 
     def apply(self, plan: BundlePlan) -> BundleCreated:
         bundle = make_bundle(plan.maker, self.file, self.on_progress)
-        shutil.rmtree(self._parts)
+        delete_tree(self._parts)
         with self.file.open("rb") as content:
             return BundleCreated(bundle=bundle, sha256=hashlib.file_digest(content, "sha256").hexdigest())
 

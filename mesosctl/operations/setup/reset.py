@@ -36,6 +36,7 @@ from mesosctl.operations.access.operator_key import find_locked_out_hosts
 from mesosctl.operations.agents.workloads_at_risk import list_holdings_at_risk
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.setup import mounted_folders
 from mesosctl.problems import Problem
 from mesosctl.resources.program import STATE_DIR, format_entries
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
@@ -98,6 +99,7 @@ class Reset(Operation[ResetPlan, Outcome]):
         return ResetPlan(**plan.fields(), keep_access=keep_access, holdings=holdings)
 
     def check(self, plan: ResetPlan, context: ClusterReader) -> None:
+        refuse_mounted_folders(context, data=self.data)
         if self.data:
             refusals.refuse(_check_orphaned_tasks(context), context.accepted, command="reset --data")
 
@@ -128,6 +130,26 @@ class Reset(Operation[ResetPlan, Outcome]):
         if context.selects_all_hosts and context.limit.stages is None and not report.failed:
             cache.delete_record(context.cluster)
         return Outcome(report=report)
+
+
+def refuse_mounted_folders(context: ClusterReader, *, data: bool) -> None:
+    """Raise RefusedError if something is mounted in a folder that a reset of the selected hosts would delete.
+
+    A data or log folder may itself be a mount, because only the services' entries in it are deleted.
+    """
+    stages = context.limit.stages
+    if stages is not None and "packages" not in stages:
+        return
+
+    def build_query(host: Host, facts: Facts) -> str:
+        lines = [f'for path in {STATE_DIR}/*/; do list_mounts "$path"; done']
+        lines += [f"list_mounts {shlex.quote(path)}" for path, _ in sorted(facts.releases)]
+        if data:
+            for path, folder in _find_data_folders(context.cluster, host, facts).items():
+                lines.append(f'{_select_entries(path, folder)}own_entries {shlex.quote(path)} "$entries" list_mounts')
+        return "\n".join(lines)
+
+    refusals.refuse(mounted_folders.find_refusals(context, build_query), context.accepted)
 
 
 def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
@@ -307,19 +329,25 @@ def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, 
     return folders
 
 
+def _select_entries(path: str, folder: DataFolder) -> str:
+    """Return a line of shell code that sets `entries` to the patterns of what a reset deletes in a folder.
+
+    If the host's notes do not list the folder as ours, other programs may use the folder too. In that case, only the
+    entries of installed services are deleted.
+    """
+    entries = shlex.quote(format_entries(folder.entries))
+    in_use = shlex.quote(format_entries(folder.in_use))
+    return f"if is_ours {shlex.quote(path)}; then entries={entries}; else entries={in_use}; fi\n"
+
+
 def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
     """Return a resource whose reversal deletes what our services wrote into a folder.
 
-    The folder itself is removed later, when its component is uninstalled. If the host's notes do not list the folder as
-    ours, other programs may use the folder too. In that case, only the entries of installed services are deleted.
+    The folder itself is removed later, when its component is uninstalled.
     """
-    quoted = shlex.quote(path)
-    entries = shlex.quote(format_entries(folder.entries))
-    in_use = shlex.quote(format_entries(folder.in_use))
-    # The scripts use shell functions that are defined on the host. Both scripts first choose the list of entries,
-    # depending on whether `is_ours` finds the folder in the notes. `has_own_entries` then tests whether any of these
-    # entries exists, and `own_entries` calls `delete_entry` for each of them.
-    select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
+    quoted, select = shlex.quote(path), _select_entries(path, folder)
+    # The scripts use shell functions that are defined on the host. `has_own_entries` tests whether any of the entries
+    # exists, and `own_entries` calls `delete_entry` for each of them.
     return Command(
         name=f"the cluster's files in {path}",
         check=f'{select}has_own_entries {quoted} "$entries"',
@@ -408,6 +436,6 @@ def _make_notes_cleanup() -> Resource:
         name=f"folder {STATE_DIR}",
         check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",
         apply="false",
-        revert=f"rm -rf {STATE_DIR}",
+        revert=f"delete_tree {STATE_DIR}",
         purpose=Purpose(Topic.DATA, undo=f"delete mesosctl's own records in {STATE_DIR}"),
     )

@@ -69,6 +69,8 @@ def _build_rename(kept: KeptVolume) -> Command:
     # same name, because a framework other than Marathon may reuse a volume id. `--backup=numbered` keeps that older
     # volume under a numbered name.
     rename = f"(umask 077 && mkdir -p {parent}) && mv -T --backup=numbered {source} {target} && sync {parent}"
+    # Between two mounts, `mv` copies the volume and then deletes it, with all that is mounted in it.
+    rename = f"refuse_mounts {source} && {rename}"
     return Command(
         name=f"volume {kept.volume.id}, kept as {kept.path}", check=f"[ -d {source} ]", apply="false", revert=rename
     )

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# Keeps the copy of one volume on its host. local_copy.py sets the variables, defines `pack`, and is the other side:
+# Keeps the copy of one volume on its host. local_copy.py sets the variables, defines `pack` and `delete_tree`, and is the other side:
 #
 #     measure the volume      prints `ready DEVICE NEEDED ROOM`, in bytes
 #     on `c`, copy it         prints `copied`
@@ -41,7 +41,7 @@ folder='' worker='' order='' holds_copy='' has_reflinks='' silent_ticks=0
 remove_leftovers() {
 	find "$place/" -mindepth 1 -maxdepth 1 -type d -name "$prefix????????" -user root -mmin +1 -printf '%f\n' |
 		while read -r name; do
-			flock -n "$place/$name" rm -rf --one-file-system "$place/$name" && rm -f "$boot_rules/$name.conf"
+			{ flock -n 7 && delete_tree "$place/$name"; } 7<"$place/$name" && rm -f "$boot_rules/$name.conf"
 		done
 }
 
@@ -65,11 +65,11 @@ clean_up() {
 	[ -n "$folder" ] || return
 
 	# The agent spares its trash while the folder is there, and some file systems free blocks late.
-	rm -rf --one-file-system "$folder/data"
+	delete_tree "$folder/data"
 	if [ -n "$holds_copy" ] && ! leaves_free "$least_part"; then
 		sync -f "$folder"
 	fi
-	rm -rf --one-file-system "$folder" && rm -f "$boot_rules/${folder##*/}.conf" 2>/dev/null
+	delete_tree "$folder" && rm -f "$boot_rules/${folder##*/}.conf" 2>/dev/null
 }
 
 # The room
@@ -123,7 +123,7 @@ clone() {
 		[ ! -s "$folder/changed" ] &&
 		return
 
-	watched rm -rf --one-file-system "$folder/data"
+	watched delete_tree "$folder/data"
 	return 1
 }
 

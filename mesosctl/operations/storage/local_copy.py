@@ -26,6 +26,7 @@ from mesosctl.inspection.status.disks import get_agent_headroom
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.storage.volume_data import PACK, PRELUDE, connect_to_host
 from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, is_whole_disk
+from mesosctl.resources.program import read_compact_script
 from mesosctl.shared.disk_space import COPY_PREFIX, DEFAULT_HEADROOM, FILLING_MARGIN
 from mesosctl.support.text import printable
 from mesosctl.transport import Dialogue
@@ -167,7 +168,8 @@ def build_script(volume: StoredVolume, headroom: float) -> str:
     # Define the shell function `pack DIRECTORY`, which writes the directory to standard output as a tar stream. The
     # script uses that function.
     pack = "pack() {\n" + PACK.format(path='"$1"') + "}\n"
-    text = pack + render_script(
+    functions = pack + read_compact_script("resources/trees.sh")
+    text = functions + render_script(
         "operations/storage/local_copy.bash", {name: str(value) for name, value in variables.items()}
     )
     return f"{PRELUDE}exec bash --norc -c {shlex.quote(text)}"

@@ -24,6 +24,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from mesosctl.clients.volumes import Json, Volume
+from mesosctl.resources.program import read_compact_script
 
 ON_WHOLE_DISK = ".trash-" + "[0-9a-f]" * 8
 """The glob for the names of the fillings' folders, if the volume is a whole disk.
@@ -34,15 +35,17 @@ there.
 SET_ASIDE = "set-aside"
 """The word that the swap prints on standard error if the volume had contents."""
 
-# Prepares the parent directory, which `${folder%/*}` stands for. The three `find` commands rename each leftover
+# Prepares the parent directory, which `${folder%/*}` stands for. The next three commands rename each leftover
 # `incoming` of an earlier filling to `stale`, delete each `stale`, and delete empty folders of earlier fillings. The
 # last line creates FOLDER. The rename comes first because an earlier mesosctl process may only be suspended. If that
-# process resumed, it could otherwise swap in half-deleted data.
+# process resumed, it could otherwise swap in half-deleted data. The loop skips links, which a task could have made.
 _PREPARE = """\
 umask 077
 mkdir -p "${folder%/*}" && cd -P "${folder%/*}" || exit 2
 find . -mindepth 2 -maxdepth 2 -path "./$siblings/incoming" -execdir mv -T incoming stale ';'
-find . -mindepth 2 -maxdepth 2 -path "./$siblings/stale" -execdir rm -rf --one-file-system stale ';'
+for earlier in "$PWD"/$siblings; do
+  (cd -P "$earlier" 2>/dev/null && [ "$PWD" = "$earlier" ] && delete_tree stale)
+done
 find . -mindepth 1 -maxdepth 1 -name "$siblings" -type d -empty -delete
 mkdir -m 700 "$folder" || exit 2
 """
@@ -106,7 +109,7 @@ rmdir data/lost+found data 2>/dev/null
 """
 # Deletes `incoming`, and then FOLDER and its parent if they are empty. The parent is kept if it is the volume itself.
 _CLEAN_UP = """\
-rm -rf --one-file-system incoming
+delete_tree incoming
 rmdir "$folder" 2>/dev/null
 [ "${folder%/*}" = "$volume" ] || rmdir "${folder%/*}" 2>/dev/null
 exit 0
@@ -157,7 +160,9 @@ class Swap:
 
     def prepare(self) -> str:
         """Return the script that deletes leftovers of earlier fillings, and creates the empty folder `incoming`."""
-        return self._build_script(_PREPARE, _ENTER, "mkdir -m 755 incoming\n")
+        # Between two mounts, the swap's `mv` would copy the volume and then delete it, with all that is mounted in it.
+        guard = "" if is_whole_disk(self.volume) else 'refuse_mounts "$volume" || exit 2\n'
+        return self._build_script(guard, _PREPARE, _ENTER, "mkdir -m 755 incoming\n")
 
     def hand_over(self, accounts: Sequence[str]) -> str:
         """Return the script that gives the new files to the first of these accounts that exists.
@@ -178,7 +183,8 @@ class Swap:
     def _build_script(self, *parts: str) -> str:
         siblings = ON_WHOLE_DISK if is_whole_disk(self.volume) else "*"
         variables = {"volume": self.volume.path, "folder": self.folder, "siblings": siblings}
-        return "".join([*(f"{name}={shlex.quote(value)}\n" for name, value in variables.items()), *parts])
+        assignments = (f"{name}={shlex.quote(value)}\n" for name, value in variables.items())
+        return "".join([read_compact_script("resources/trees.sh"), *assignments, *parts])
 
 
 def is_whole_disk(volume: Volume) -> bool:

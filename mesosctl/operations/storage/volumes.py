@@ -21,6 +21,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.refusals import refuse
+from mesosctl.operations.setup import mounted_folders
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import host_list, plural
 
@@ -208,6 +210,9 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
             entries = [entry for agent in holdings for entry in agent.trash]
         question = f"Delete {plural(len(entries), 'volume')} for good?"
         return PurgePlan(pending=bool(entries), question=question, entries=entries)
+
+    def check(self, plan: PurgePlan, context: ClusterReader) -> None:
+        refuse(mounted_folders.make_refusal(entry.host, entry.mounts) for entry in plan.entries if entry.mounts)
 
     def apply(self, plan: PurgePlan, context: ClusterWriter) -> Outcome:
         with context.apis() as apis:

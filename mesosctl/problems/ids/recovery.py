@@ -106,6 +106,14 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "mounted-folder",
+        meaning="`reset`, `remove`, `replace` or `volume purge` would delete a folder that is a mount point, or "
+        "contains one. What is mounted there may belong to another program.",
+        advice="Run `umount PATH` on the host, remove the mount from `/etc/fstab` if it is listed there, and run the "
+        "command again. If the mount is busy, first stop the app or the service that uses it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "no-quorum",
         meaning="ZooKeeper works only while more than half of its servers (a quorum) are up. Too few can be reached "
         "for `start-cluster`, `remove` or `replace` to succeed.",

@@ -19,11 +19,11 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.image_pruning import ImagePruner
-from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo
 from mesosctl.runtime.docker.create import LABEL_AGENT, NAME_PREFIX
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.shared.disk_space import Amount
+from mesosctl.shared.trees import measure_tree
 
 log = logging.getLogger(__name__)
 

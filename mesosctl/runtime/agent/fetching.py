@@ -31,7 +31,6 @@ from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.records import LaunchError
-from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.download_progress import Progress
 from mesosctl.runtime.fetcher.plan import PLAN_VARIABLE, WORKING_DIRECTORY, FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.progress_file import read_progress
@@ -41,6 +40,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import without_login
 from mesosctl.runtime.url_credentials import without_url_credentials
+from mesosctl.shared.trees import delete_tree
 
 log = logging.getLogger(__name__)
 

@@ -39,13 +39,13 @@ from mesosctl.runtime.agent.checkpoint import (
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, UnusableVolume
 from mesosctl.runtime.agent.reserve import Reserve
-from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.atomic_files import write_atomically, write_durably, write_fully
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.shared.durable_folders import sync_folder
+from mesosctl.shared.trees import delete_tree
 
 _ROTATE_BYTES = 16 * 2**20
 _WRITE_DELAY_SECONDS = 0.5

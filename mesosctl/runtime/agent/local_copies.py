@@ -19,10 +19,10 @@ from functools import partial
 from pathlib import Path
 
 from mesosctl.runtime.agent.garbage import Garbage, Kind
-from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.shared.disk_space import COPY_PREFIX
+from mesosctl.shared.trees import delete_tree
 
 
 class LocalCopies:

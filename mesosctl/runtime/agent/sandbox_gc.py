@@ -22,9 +22,9 @@ from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.recovery import iter_sandboxed_processes
 from mesosctl.runtime.agent.sandbox import LATEST as LATEST_RUN
 from mesosctl.runtime.agent.task_registry import TaskRegistry
-from mesosctl.runtime.agent.trees import delete_tree, empty_tree, measure_tree
 from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.clock import Clock
+from mesosctl.shared.trees import delete_tree, empty_tree, measure_tree
 
 log = logging.getLogger(__name__)
 
@@ -192,7 +192,6 @@ class SandboxGc:
             if not sandbox.path.exists():
                 return
             try:
-                _refuse_mounts(sandbox.path)
                 log.info("Removing the sandbox %s", sandbox.path)
                 await asyncio.to_thread(delete_tree, sandbox.path)
             except OSError:
@@ -257,14 +256,4 @@ async def _empty_sandbox(sandbox: Sandbox) -> None:
     An agent that has not read its checkpoint yet cannot delete a container's checkpoint. So it leaves the empty folder
     behind. When that folder expires later, the container's checkpoint is deleted too.
     """
-    _refuse_mounts(sandbox.path)
     await asyncio.to_thread(empty_tree, sandbox.path)
-
-
-def _refuse_mounts(path: Path) -> None:
-    """Raise OSError if a file system is mounted below a path (see proc(5), mountinfo)."""
-    prefix = f"{path.resolve()}/".encode().replace(b" ", b"\\040")  # the table writes a space in octal
-    with open("/proc/self/mountinfo", "rb") as file:
-        mount_points = (line.split(b" ")[4] for line in file)
-        if any(mount_point.startswith(prefix) for mount_point in mount_points):
-            raise OSError("something is mounted in it")

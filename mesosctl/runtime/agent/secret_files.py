@@ -13,11 +13,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.host import agent_key
-from mesosctl.runtime.agent.trees import delete_tree
 from mesosctl.runtime.process.user import build_user_arguments
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.secret_values import secret_data
+from mesosctl.shared.trees import delete_tree
 
 
 def is_secret(volume: Volume) -> bool:

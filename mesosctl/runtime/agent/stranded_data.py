@@ -27,10 +27,10 @@ from typing import NamedTuple
 
 from mesosctl.runtime.agent.recovery import RecoveredState
 from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredTask
-from mesosctl.runtime.agent.trees import delete_tree, walk_tree
 from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key, volume_path
 from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.shared.trees import delete_tree, walk_tree
 
 log = logging.getLogger(__name__)
 

@@ -40,12 +40,12 @@ import msgspec
 from msgspec import field
 
 from mesosctl.runtime.agent.reserve import Reserve
-from mesosctl.runtime.agent.trees import delete_tree, measure_tree
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.shared.disk_space import YOUNG_TRASH_SECONDS, Amount
 from mesosctl.shared.durable_folders import sync_folder
+from mesosctl.shared.trees import delete_tree, measure_tree, refuse_mounts
 
 log = logging.getLogger(__name__)
 
@@ -346,15 +346,18 @@ class Trash:
     def mark_for_deletion(self, entry: Entry) -> None:
         """Mark an entry for deletion, after which it cannot be restored. `erase` then frees its space.
 
-        Data that is still in the directory of a destroyed volume is deleted at once.
+        Data that is still in the directory of a destroyed volume is deleted at once. Raises OSError if something
+        is mounted in the data, and the entry then stays whole.
         """
         if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
             # The root of a file system cannot be deleted, so it is only emptied. Trash folders in it are kept.
             paths = _list_content(entry.origin) if entry.record.is_inside_volume else [entry.origin]
+            refuse_mounts(*paths)
             for path in paths:
                 delete_tree(path)
         elif entry.state is EntryState.KEPT:
+            refuse_mounts(entry.path)
             log.info("Removing %s from the trash: it was the persistent volume %s", entry.path, entry.origin)
         self._change_state(entry, EntryState.PURGING)
 

@@ -29,7 +29,6 @@ from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.evictions import Eviction
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.trash import Entry, EntryState, has_data
-from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk, persistence_id, role_of, volume_path
 from mesosctl.runtime.authorization import Permit
@@ -41,6 +40,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
 from mesosctl.shared.disk_space import DiskSpace
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
+from mesosctl.shared.trees import list_mounts, measure_tree
 
 Json = dict[str, Any]
 T = TypeVar("T")
@@ -288,6 +288,7 @@ class VolumeApi:
             "trashed": record.trashed,
             "expires": record.expires,
             "claim": record.claim,
+            "mounts": list_mounts(entry.path),
             **self._room_view(
                 entry.path, has_own_disk=record.is_inside_volume, is_young=self._keeper.trash.is_young(entry)
             ),

@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.trash import is_trash
-from mesosctl.runtime.agent.trees import walk_tree
 from mesosctl.runtime.agent.volumes import is_volume, require_volume_path, share_volume
 from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.runtime.protocol.resources import Resource, Volume
+from mesosctl.shared.trees import walk_tree
 
 log = logging.getLogger(__name__)
 

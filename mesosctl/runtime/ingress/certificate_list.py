@@ -11,7 +11,6 @@ import functools
 import hashlib
 import ipaddress
 import re
-import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -20,6 +19,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
 from mesosctl.runtime.ingress import pem
+from mesosctl.shared.trees import delete_tree
 
 LIST_FILE = "certificates"
 _HOST_NAME_OR_WILDCARD = re.compile(r"(\*\.)?[a-z0-9_][a-z0-9_.-]{0,252}")
@@ -117,7 +117,7 @@ def write(run_dir: str, choice: CertificateChoice) -> None:
     bootstrap` replaces one of the user's files in between.
     """
     folder = Path(run_dir, "chains")
-    shutil.rmtree(folder, ignore_errors=True)
+    delete_tree(folder)
     folder.mkdir()
 
     lines = []

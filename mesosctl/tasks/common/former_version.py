@@ -87,5 +87,5 @@ def make_discard_command() -> Command:
     return Command(
         name="removal of the files kept for a rollback",
         check=f"[ ! -e {BACKUP_DIR} ]",
-        apply=f"rm -f {BACKUP_DIR}/paths && rm -rf {BACKUP_DIR}",
+        apply=f"refuse_mounts {BACKUP_DIR} && rm -f {BACKUP_DIR}/paths && delete_tree {BACKUP_DIR}",
     )

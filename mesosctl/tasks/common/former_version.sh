@@ -44,8 +44,8 @@ former_copy() {
 	case $1 in
 	link:*) cp -P "$2" "$3" ;;
 	folder:*)
-		rm -rf "$3"
-		cp -al "$2" "$3" 2>/dev/null || { rm -rf "$3" && cp -a "$2" "$3"; }
+		refuse_mounts "$2" && delete_tree "$3" || return
+		cp -al "$2" "$3" 2>/dev/null || { delete_tree "$3" && cp -a "$2" "$3"; }
 		;;
 	*) cp -pL "$2" "$3" ;;
 	esac
@@ -70,7 +70,7 @@ former_packages() {
 former_keep() {
 	open_state
 	former=
-	if [ -f "$F/paths" ]; then former=$(cat "$F/paths"); else rm -rf "$F"; fi
+	if [ -f "$F/paths" ]; then former=$(cat "$F/paths"); else delete_tree "$F" || return; fi
 	mkdir -p "$F/files" "$F/original" || return
 	_lines=$(former_packages)
 	[ -z "$_lines" ] || printf '%s\n' "$_lines" >>"$F/packages" || return
@@ -136,12 +136,12 @@ former_bring_back() {
 		parents "$_at" && former_copy "$_state" "$F/files/$name" "$t" || return
 		case $_state in
 		folder:*)
-			rm -rf "$_at.mesosctl-old"
+			refuse_mounts "$_at" && delete_tree "$_at.mesosctl-old" || return
 			[ ! -e "$_at" ] || mv "$_at" "$_at.mesosctl-old" || return
 			;;
 		esac
 		mv -fT "$t" "$_at" || return
-		rm -rf "$_at.mesosctl-old"
+		delete_tree "$_at.mesosctl-old"
 		label "-R $_at"
 		former_note || return
 	done <"$F/turn"

@@ -131,10 +131,10 @@ keep_containers() {
 	mkdir -p "$R" && put_back || return
 	states "$("$docker" ps --quiet --no-trunc)" | fine >"$R/running"
 	if ! survives_restart; then
-		find_config || { rm -rf "$R"; return 1; }
+		find_config || { delete_tree "$R"; return 1; }
 		if ! turn_on_for_restart; then
 			put_back
-			rm -rf "$R"
+			delete_tree "$R"
 			echo "Docker did not turn on live-restore, without which its containers end; its log may say why"
 			return 1
 		fi
@@ -150,7 +150,7 @@ settle() {
 		command sleep 1
 		_waited=$((_waited + 1))
 	done
-	put_back && rm -rf "$R" || return
+	put_back && delete_tree "$R" || return
 	[ -z "$_lost" ] || echo "these containers do not run any more, or are not healthy: $_lost"
 	[ -z "$_lost" ]
 }

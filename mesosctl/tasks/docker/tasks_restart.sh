@@ -45,5 +45,5 @@ release_tasks() {
 		states "$(cat "$R/running")" | grep -vwF -f "$T/containers" | cut -d ' ' -f 1 >"$T/kept"
 		mv "$T/kept" "$R/running" || return
 	fi
-	rm -rf "$T"
+	delete_tree "$T"
 }

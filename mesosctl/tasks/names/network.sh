@@ -4,6 +4,7 @@
 # there, only this host and the containers behind its NAT get answers. The network outlasts the service, so that open
 # connections survive a restart, and queries are refused at once instead of timing out.
 # The head sets name, network, resolver, gateway, vips, and ufw (1 if ufw must admit containers to the resolver).
+# It also defines delete_tree.
 # shellcheck shell=sh disable=SC2013,SC2154,SC3013
 set -eu
 run=/run/$name
@@ -118,6 +119,6 @@ down)
 	close_firewall
 	remove_namespace
 	remove_guard
-	rm -rf "$run"
+	delete_tree "$run"
 	;;
 esac

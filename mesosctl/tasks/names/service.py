@@ -24,7 +24,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.model.vault import NAMES
 from mesosctl.problems import Problem
-from mesosctl.resources.program import read_script
+from mesosctl.resources.program import read_compact_script, read_script
 from mesosctl.resources.types import (
     Block,
     Command,
@@ -203,7 +203,7 @@ def network_script(settings: Names, *, has_ufw: bool) -> str:
     values = {"name": SERVICE, "network": settings.network, **split_network(settings)._asdict()}
     values["ufw"] = "1" if has_ufw else ""
     head = " ".join(f"{name}={sh(value)}" for name, value in values.items())
-    body = read_script("tasks/names/network.sh")
+    body = read_compact_script("resources/trees.sh") + read_script("tasks/names/network.sh")
     return f"# Written by mesosctl; changes made here are put back.\n{head}\n{body}"
 
 

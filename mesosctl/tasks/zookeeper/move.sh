@@ -21,6 +21,12 @@ zk_files() {
 	esac
 }
 
+# zk_delete KIND DIRECTORY: deletes the files of a kind. Only folders need delete_tree, which is slow for thousands of files.
+zk_delete() {
+	zk_files "$1" "$2" -type d -printf '%f\n' | while IFS= read -r _folder; do delete_tree "$2/version-2/${_folder:?}" || exit; done &&
+		zk_files "$1" "$2" -exec rm -f {} +
+}
+
 # zk_same ONE OTHER: whether two paths are one place, for instance by a symbolic link.
 zk_same() { [ "$1" = "$2" ] || [ "$1" -ef "$2" ] || [ "$1/version-2" -ef "$2/version-2" ]; }
 
@@ -44,12 +50,12 @@ zk_free() {
 zk_copy() {
 	! zk_same "$2" "$3" || return 0
 	[ -d "$2/version-2" ] || return 0
-	printf '%s\n' "$2" >"$3/.mesosctl-$1" && sync "$3/.mesosctl-$1" "$3" && zk_files "$1" "$3" -exec rm -rf {} + || return
+	printf '%s\n' "$2" >"$3/.mesosctl-$1" && sync "$3/.mesosctl-$1" "$3" && zk_delete "$1" "$3" || return
 	if [ ! -d "$3/version-2" ]; then
 		mkdir "$3/version-2" && chown --reference="$2/version-2" "$3/version-2" && chmod --reference="$2/version-2" "$3/version-2" || return
 	fi
 	if ! zk_files "$1" "$2" -exec cp -al -t "$3/version-2" {} + 2>/dev/null; then
-		zk_files "$1" "$3" -exec rm -rf {} + && zk_files "$1" "$2" -exec cp -a -t "$3/version-2" {} + &&
+		zk_delete "$1" "$3" && zk_files "$1" "$2" -exec cp -a -t "$3/version-2" {} + &&
 			zk_files "$1" "$3" -exec sync {} + || return
 	fi
 	sync "$3/version-2" "$3"
@@ -61,7 +67,7 @@ zk_tidy() {
 	_note=$2/.mesosctl-$1
 	[ -f "$_note" ] && read -r _from <"$_note" || return 0
 	if ! zk_same "$_from" "$2"; then
-		zk_files "$1" "$_from" -exec rm -rf {} + || return
+		zk_delete "$1" "$_from" || return
 		[ ! -d "$_from/version-2" ] || rmdir "$_from/version-2" 2>/dev/null || :
 		if [ "$1" = rest ] && recorded "created $_from/myid"; then
 			rm -f "$_from/myid"
@@ -77,7 +83,7 @@ zk_tidy() {
 # was given up.
 zk_discard() {
 	[ -f "$2/.mesosctl-$1" ] || return 0
-	zk_files "$1" "$2" -exec rm -rf {} + && rm -f "$2/.mesosctl-$1"
+	zk_delete "$1" "$2" && rm -f "$2/.mesosctl-$1"
 }
 
 # zk_runs: whether a server with this configuration still runs.

@@ -20,7 +20,7 @@ RUNTIME = Path(mesosctl.runtime.__file__).parent
 OPENING = {"open", "read_text", "read_bytes", "write_text", "write_bytes", "touch", "chdir", "copyfile"}
 OUTSIDE_SANDBOXES = {
     "the kernel's files": "agent/containerizer/cgroups agent/listeners agent/nested/docker_session agent/own_executors "
-    "agent/real_use agent/recovery/processes agent/sandbox_gc docker/shell_stop process/processes process/spawn "
+    "agent/real_use agent/recovery/processes docker/shell_stop process/processes process/spawn "
     "agent/containerizer/cgroup_isolators docker/cpu_weight docker/first_process process/control_groups "
     "agent/containerizer/memory_protection agent/engine_watch agent/containerizer/open_files",
     "the agent's own files": "agent/evictions agent/image_pruning agent/journal agent/nested/checkpoint "
@@ -33,8 +33,6 @@ CALLS_OUTSIDE_SANDBOXES = {
     "agent/environment": {"new.write_bytes", "Path(ca_file).read_bytes"},
     "agent/nested/containers": {"open(os.devnull"},
     "agent/stranded_data": {"mark.touch"},
-    # It opens only directories, and follows no link.
-    "agent/trees": {"os.open(name, _AS_DIRECTORY", "os.open('..', _AS_DIRECTORY", "open(f'/proc/self/fdinfo/"},
     "agent/volume_owner": {"os.open(name, os.O_PATH | os.O_NOFOLLOW"},  # it can neither block nor read
     "executor/agent_link": {"open(environment[TLS_FILE_VARIABLE]"},
     "executor/fork_server": {"os.open(os.devnull", "os.chdir(sandbox)"},

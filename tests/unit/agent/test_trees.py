@@ -10,7 +10,7 @@ import pytest
 import mesosctl.runtime.agent
 from mesosctl.runtime.agent.garbage import Kind
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc
-from mesosctl.runtime.agent.trees import delete_tree, measure_tree, walk_tree
+from mesosctl.shared.trees import delete_tree, measure_tree, walk_tree
 from tests.unit.agent.deep_trees import DEPTH, nest
 from tests.unit.agent.restarts import Disk, first_agent
 
@@ -95,4 +95,4 @@ def test_a_deep_sandbox_is_deleted_like_any_other(tmp_path, is_starting):
 def test_the_agent_has_no_other_way_to_walk_a_tree():
     recursive = re.compile(r"\b(rmtree|copytree|walk|fwalk|rglob)\(|shutil\.rmtree")
     modules = Path(mesosctl.runtime.agent.__file__).parent.rglob("*.py")
-    assert [path.name for path in modules if path.name != "trees.py" and recursive.search(path.read_text())] == []
+    assert [path.name for path in modules if recursive.search(path.read_text())] == []

@@ -88,6 +88,7 @@ class Host:
         script = f"""
             S=$PWD/state service=docker docker=$PWD/docker config=$PWD/daemon.json PATH=$PWD:$PATH
             {restart.read_restart_script()}{live_restore}
+            {read_compact_script("resources/trees.sh")}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             daemon_pid() {{ echo $$; }}

@@ -12,6 +12,7 @@ import pytest
 
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Obstacle, Resource, Service
 from mesosctl.tasks.docker import restart as docker_restart
 
@@ -124,6 +125,7 @@ class Host:
         script = f"""
             S=$PWD/state dirty= service=docker docker=$PWD/docker config=$PWD/etc/daemon.json
             {docker_restart.read_restart_script()}
+            {read_compact_script("resources/trees.sh")}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             PATH=$PWD:$PATH

@@ -36,6 +36,7 @@ def sh(tmp_path):
     def run(commands):
         script = f"""S=$PWD/state docker=$PWD/docker limit=60 manager=systemd agent=mesos-agent
             {restart.read_restart_script()}{containers.build_shell_functions("/work/")}{read_compact_script("tasks/docker/tasks_restart.sh")}
+            {read_compact_script("resources/trees.sh")}
             daemon_pid() {{ echo 1; }}
             unit() {{ loaded=1 active=1; [ ! -e stop ] || active=; }}
             control() {{ echo "$2 $3" >>log; touch "$2"; }}

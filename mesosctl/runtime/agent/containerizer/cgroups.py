@@ -23,8 +23,8 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.containerizer.task_slice import slice_name
 from mesosctl.runtime.agent.host import agent_key
-from mesosctl.runtime.agent.trees import TreeEntry, walk_tree
 from mesosctl.runtime.process.control_groups import read_counters
+from mesosctl.shared.trees import TreeEntry, walk_tree
 
 _MOUNTS = Path("/proc/self/mountinfo")
 NESTED = "nested-"

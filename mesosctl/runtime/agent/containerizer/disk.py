@@ -13,9 +13,9 @@ from dataclasses import dataclass
 
 from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Isolator, Json, make_used_resource
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
-from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.background import keep_running, skip_on_failure
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.trees import measure_tree
 
 log = logging.getLogger(__name__)
 

@@ -22,6 +22,7 @@ from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
+from mesosctl.shared.trees import delete_tree
 
 log = logging.getLogger(__name__)
 
@@ -130,7 +131,7 @@ class CertificateRenewal:
         """
         if self._folder != settings.acme_dir and self._folder.exists():
             shutil.copytree(self._folder, settings.acme_dir, dirs_exist_ok=True)
-            shutil.rmtree(self._folder)
+            delete_tree(self._folder)
         self._folder = settings.acme_dir
         if not (acme := settings.acme):
             return

@@ -1,13 +1,17 @@
-"""Walks, measures and deletes the directory trees that tasks have written, such as sandboxes and volumes.
+"""Walks, measures and deletes directory trees, including those that tasks have written, such as sandboxes and volumes.
 
 `os.walk` and `shutil.rmtree` are not safe for such trees. They recurse, so a task can make them fail with 1,000 nested
 directories. `walk_tree` has no limit on the depth or on the length of a path, follows no link, and enters no other
 mount.
+
+All Python code deletes folders through this module. Shell code uses `resources/trees.sh`.
 """
 
 from __future__ import annotations
 
+import errno
 import os
+import re
 import stat
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
@@ -21,6 +25,8 @@ _BYTES_PER_BLOCK = 512
 _MAX_OPEN_LEVELS = 32
 """The number of directories that a walk keeps open, so that a deep tree cannot use up the file descriptors."""
 _AS_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
+_MOUNT_TABLE = Path("/proc/self/mountinfo")
+_OCTAL_ESCAPE = re.compile(r"\\([0-7]{3})")
 
 
 class TreeEntry(NamedTuple):
@@ -101,10 +107,39 @@ def measure_tree(root: Path | str) -> Amount:
     return Amount(size, inodes)
 
 
+def list_mounts(path: Path | str) -> list[str]:
+    """Return the folders and files that are mounted at or below a path.
+
+    A link has none, because deleting it leaves its target alone. The list is also empty on a system without /proc,
+    where `walk_tree` recognises mounts by their device.
+    """
+    if os.path.islink(path) or not _MOUNT_TABLE.exists():
+        return []
+
+    prefix = os.path.join(os.path.realpath(path), "")
+    mounts = []
+    with _MOUNT_TABLE.open("rb") as table:
+        for line in table:
+            # The fifth field is the mount point, with blanks and backslashes in octal. See proc(5).
+            escaped = os.fsdecode(line.split(b" ")[4])
+            mount = _OCTAL_ESCAPE.sub(lambda match: chr(int(match[1], 8)), escaped)
+            if f"{mount}/".startswith(prefix):
+                mounts.append(mount)
+    return mounts
+
+
+def refuse_mounts(*paths: Path | str) -> None:
+    """Raise OSError if something is mounted at or below one of the paths."""
+    for path in paths:
+        if mounts := list_mounts(path):
+            raise OSError(errno.EBUSY, f"{path} was left as it is; first unmount {', '.join(mounts)}")
+
+
 def delete_tree(path: Path | str) -> None:
     """Delete a directory with its contents, or a file or a link. Does nothing if it does not exist.
 
-    Raises OSError if something cannot be deleted, but only after deleting everything else.
+    Raises OSError before deleting anything if the directory is a mount or contains one. If something else cannot be
+    deleted, OSError is raised after deleting the rest.
     """
     with suppress(FileNotFoundError):
         if stat.S_ISDIR(os.lstat(path).st_mode):
@@ -116,6 +151,7 @@ def delete_tree(path: Path | str) -> None:
 
 def empty_tree(root: Path | str) -> None:
     """Delete the contents of a directory. Raises OSError like `delete_tree`."""
+    refuse_mounts(root)
     first_error: OSError | None = None
 
     def remember_error(error: OSError) -> None:
