@@ -101,6 +101,9 @@ def _is_given_empty(context: click.Context, param: click.Parameter) -> bool:
 
     given = context.params.get(name)
     values = given if isinstance(given, tuple) else (given,)
+    # `destroy "/$UNSET"` names no app or job. Only with --group does the slash have a meaning.
+    if context.command.name == "destroy" and "/" in values and not context.params.get("group"):
+        return True
     return any(isinstance(value, str) and _EMPTY.fullmatch(value) for value in values)
 
 

@@ -125,6 +125,7 @@ def test_an_empty_target_is_refused_and_any_other_empty_value_causes_a_warning(n
         ["stop", "--limit", ""],
         ["keys", "revoke", "--operator", "", "--yes"],
         ["app", "remove", "web", ""],
+        ["job", "destroy", "/"],
         ["app", "--", "destroy", "--group", "//"],
         ["app", "exec", "web", "-ti", "--instance", ""],
         ["app", "apply", "web.yaml", "--prune", "--group", ""],
