@@ -41,6 +41,7 @@ folder='' worker='' order='' holds_copy='' has_reflinks='' silent_ticks=0
 remove_leftovers() {
 	find "$place/" -mindepth 1 -maxdepth 1 -type d -name "$prefix????????" -user root -mmin +1 -printf '%f\n' |
 		while read -r name; do
+			# shellcheck disable=SC2094 # the folder is opened only to lock it
 			{ flock -n 7 && delete_tree "$place/$name"; } 7<"$place/$name" && rm -f "$boot_rules/$name.conf"
 		done
 }

@@ -16,6 +16,7 @@ from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.recovery.restore import RestorePlan
 from mesosctl.operations.storage import kept_volumes
 from mesosctl.operations.storage.fill_cost import Fill, FillCost, estimate
+from mesosctl.resources.program import read_compact_script
 from mesosctl.transport.http.client import HttpClient
 from tests.helpers.runtime.app_server import serving
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
@@ -146,6 +147,13 @@ def test_a_purge_takes_only_what_it_names(mesosctl, agents):
     assert changes(agents) == [("purge", "e1"), ("purge", "e2")]
 
 
+def test_a_purge_deletes_nothing_if_one_entry_has_a_mount(mesosctl, agents):
+    report(agents, trashed(), trashed("e2", mounts=("/trash/e2/my archive",)))
+    for option in ("-n", "-y"):
+        assert "umount '/trash/e2/my archive'" in mesosctl(f"volume purge --all {option}", 4).err
+    assert changes(agents) == []
+
+
 def test_a_silent_agent_is_not_taken_for_an_empty_one(mesosctl, agents):
     report(agents, trashed(), silent=True)
     document = json.loads(mesosctl("volume list -o json", 1).out)
@@ -188,6 +196,7 @@ def test_a_volume_that_does_not_move_stays_on_the_host_that_leaves(mesosctl, hos
 
 
 def test_keeping_a_volume_overwrites_nothing_that_was_kept_before(tmp_path):
+    guard = read_compact_script("resources/trees.sh")
     source = tmp_path / "volumes/roles/r/it's $mine"
     volume = dataclasses.replace(live(), path=str(source))
     (kept,) = kept_volumes.choose_kept([Holdings("a1", volumes=(volume,), work_dir=str(tmp_path))], moved=())
@@ -195,7 +204,7 @@ def test_keeping_a_volume_overwrites_nothing_that_was_kept_before(tmp_path):
     for rows in ("first", "second"):
         source.mkdir(parents=True)
         (source / "rows").write_text(rows)
-        subprocess.run(["sh", "-c", f"{command.check} && {command.revert} && ! {command.check}"], check=True)
+        subprocess.run(["sh", "-c", f"{guard}{command.check} && {command.revert} && ! {command.check}"], check=True)
 
     folder = tmp_path / kept_volumes.FOLDER
     assert sorted(path.read_text() for path in folder.glob("r/*/rows")) == ["first", "second"]
