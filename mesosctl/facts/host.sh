@@ -117,13 +117,6 @@ fi
 for _file in "$S"/upload/*; do
 	if [ -f "$_file" ]; then note upload "${_file##*/}"; fi
 done
-if [ -f "$S/former/paths" ]; then note can_roll_back 1; fi
-if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgrading 1; fi
-for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
-	# A power cut has emptied a release whose fingerprint is empty: see is_emptied in resources/archives.sh.
-	if [ -f "${_file%/*}/.mesosctl-files" ] && ! read -r _sum <"${_file%/*}/.mesosctl-files"; then continue; fi
-	if [ -f "$_file" ] && read -r _sum <"$_file"; then note release "${_file%/*} $_sum"; fi
-done
 for _name in $programs; do locate "$_name" || note missing_program "$_name"; done
 if [ -d /etc/needrestart/conf.d ]; then note needrestart 1; fi
 if [ "$python" = 1 ]; then

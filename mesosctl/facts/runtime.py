@@ -32,10 +32,14 @@ class InstalledRuntime:
     former_name: str
     """The name of the build that is kept for a rollback, or "" if there is none."""
 
+    @property
+    def version(self) -> str:
+        return self.name.rpartition("-")[0]
+
     def is_same_release(self, bundle: Bundle) -> bool:
         """Return whether this build differs from a bundle in nothing but its libraries and any missing files."""
         # A tarball from the inventory has another name, even if it was made from the same sources.
-        if self.name.rpartition("-")[0] != bundle.version:
+        if self.version != bundle.version:
             return False
         # The checksum of the sources may be among the missing files.
         return self.sources == bundle.sources if self.sources else bool(self.missing_file)

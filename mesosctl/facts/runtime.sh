@@ -1,5 +1,13 @@
 # shellcheck shell=sh disable=SC2154
-# Prints the releases of Mesos that lack a file, and what the releases in use consist of. See runtime.py.
+# Prints the state of an upgrade, the unpacked archives, and the builds of the runtime. See runtime.py.
+if [ -f "$S/former/paths" ]; then note can_roll_back 1; fi
+if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgrading 1; fi
+for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
+	# A power cut has emptied a release whose fingerprint is empty: see is_emptied in resources/archives.sh.
+	if [ -f "${_file%/*}/.mesosctl-files" ] && ! read -r _sum <"${_file%/*}/.mesosctl-files"; then continue; fi
+	if [ -f "$_file" ] && read -r _sum <"$_file"; then note release "${_file%/*} $_sum"; fi
+done
+
 for _folder in /opt/mesos/*; do
 	if [ ! -L "$_folder" ]; then
 		if lacks_file "$_folder"; then note incomplete_release "$_folder $_lacking"; fi

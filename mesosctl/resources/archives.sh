@@ -68,7 +68,7 @@ replace_unpacked() {
 }
 
 # is_emptied FOLDER: whether a power cut has taken the content of what was unpacked. Up to 0.5, only the marker was synced.
-# The fingerprint is written after all other files, so it is among those that are lost. facts/host.sh asks the same.
+# The fingerprint is written after all other files, so it is among those that are lost. facts/runtime.sh asks the same.
 is_emptied() { [ -f "$1/.mesosctl-files" ] && ! read -r _unpacked <"$1/.mesosctl-files"; }
 
 # lacks_file FOLDER: whether a file of the bundled runtime is missing. Sets _lacking to the first one. Other archives have no

@@ -16,6 +16,7 @@ from mesosctl import __version__
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
+from mesosctl.tasks.mesos.releases import FORMER_LINK
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
 from tests.cluster.sites import site_of
@@ -27,6 +28,7 @@ pytestmark = pytest.mark.hosts
 
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}
 INSTALLED = "readlink /opt/mesos/current; cat /usr/local/etc/mesos/mesos-agent-env.sh"
+LIBRARY_FILE = "/opt/mesos/current/lib/mesosctl/lib/python*/site-packages/aiohttp/web.py"
 TRUSTED = "cat /etc/zookeeper/conf/truststore.pem"
 
 
@@ -113,6 +115,14 @@ def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload
     with workload.unharmed():
         screen = cluster.mesosctl("bootstrap", "--yes").stdout
         assert f"Mesos: {LAST_VERSION} → {__version__}\nCanary: h1." in screen
+
+        cluster.sh("h2", f"rm {LIBRARY_FILE} && systemctl restart --no-block mesos-agent")
+        changed = cluster.changed("bootstrap", "--yes")
+        assert {change.split()[0] for change in changed} == {"h2"}
+        assert LAST_VERSION in cluster.sh("h2", f"ls {LIBRARY_FILE} && readlink {FORMER_LINK}"), (
+            "a repair is no upgrade"
+        )
+
         cluster.mesosctl("rollback", "--dry-run", expect=ExitCode.CHANGES_PENDING)
         cluster.mesosctl("upgrade", "--finalize", "--yes")
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)

@@ -174,8 +174,10 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 def _apply_as_upgrade(plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
     """Apply the steps to the canaries first, and keep the previous version for `mesosctl rollback`."""
     if not plan.upgrade:
-        # An interrupted run has begun this upgrade, and has already kept the previous version.
-        return canary.roll_out(context, before={}, canaries=(), steps=plan.steps, implicit=True)
+        # An interrupted run has begun this upgrade, and has already kept the previous version. New libraries come
+        # from `mesosctl upgrade`, so that upgrade remains for the operator to finalize.
+        is_implicit = not implicit.has_renewed_libraries(context)
+        return canary.roll_out(context, before={}, canaries=(), steps=plan.steps, implicit=is_implicit)
 
     # If an earlier upgrade can still be rolled back, make that upgrade final first.
     if plan.upgrade.finalizes_earlier:

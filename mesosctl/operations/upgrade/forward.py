@@ -8,7 +8,7 @@ A host keeps only one previous version, so an upgrade must be finalized or rolle
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mesosctl.engine.failure_causes import adapt_fix_to_command
 from mesosctl.inspection.doctor import unfinished_upgrade
@@ -153,7 +153,9 @@ class Finalize(Operation[FinalizePlan, Outcome]):
         if not is_upgraded and _has_version_of_mesosctl(context):
             return FinalizePlan(pending=False, report=status_report)
 
-        refuse(unfinished_upgrade.find_problems(list(statuses.values())))
+        # Hosts may differ in their libraries. To refuse that would leave no way out of an interrupted upgrade of the
+        # libraries that can no longer be rolled back.
+        refuse(unfinished_upgrade.find_problems([replace(host, former_release="") for host in statuses.values()]))
         settings = host_settings.plan_update(context)
         if not (is_upgraded or settings.steps):
             return FinalizePlan(pending=False, report=status_report)

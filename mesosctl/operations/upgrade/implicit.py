@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.facts.runtime import InstalledRuntime
 from mesosctl.model import Host
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.model.report import Report, Status
@@ -144,11 +145,21 @@ def completes_interrupted_upgrade(context: ClusterReader) -> bool:
 
     # Some hosts may still wait for new libraries, which only `upgrade` installs. If their upgrade were marked as
     # complete, that command would finalize it instead of continuing it.
-    runtimes = [
-        runtime for facts in context.facts.values() if (runtime := find_installed_runtime(context.cluster, facts))
-    ]
+    runtimes = _list_installed_runtimes(context)
     replaced = {runtime.former_name for runtime in runtimes if runtime.former_name != runtime.name}
     return not any(runtime.name in replaced or runtime.missing_file for runtime in runtimes)
+
+
+def has_renewed_libraries(context: ClusterReader) -> bool:
+    """Return whether a host keeps another build of its own version for a rollback, as after new libraries."""
+    return any(
+        runtime.former_name != runtime.name and runtime.former_name.rpartition("-")[0] == runtime.version
+        for runtime in _list_installed_runtimes(context)
+    )
+
+
+def _list_installed_runtimes(context: ClusterReader) -> list[InstalledRuntime]:
+    return [runtime for facts in context.facts.values() if (runtime := find_installed_runtime(context.cluster, facts))]
 
 
 def _describe_other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:
