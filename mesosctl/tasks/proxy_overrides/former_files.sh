@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2154,SC3013
 # Writes, merges and deletes the copy of a file that mesosctl replaces. It runs in a program of mesosctl.resources, after
 # a line that sets:
 #   file, copy_file           the paths of the file and of its copy
@@ -28,7 +28,17 @@ write_text() {
 
 is_copied() { has_sum "$copy_file" "$text_sum"; }
 
-write_copy() { keep "$copy_file" "$copy_name" && write_text "$copy_file" "$file" "$copy_mode"; }
+write_copy() {
+	keep "$copy_file" "$copy_name" || return
+	# A service that shares Docker's drop-in through a link needs the other settings too.
+	for _other in "${file%/*/*}"/*.service.d/*.conf; do
+		_link=${_other%.conf}-former.conf
+		if [ "$_other" != "$file" ] && [ "$_other" -ef "$file" ] && [ ! -e "$_link" ]; then
+			ln -sf "$copy_file" "$_link" || return
+		fi
+	done
+	write_text "$copy_file" "$file" "$copy_mode"
+}
 
 is_merged() {
 	[ -s "$copy_file" ] || return 0
@@ -54,6 +64,9 @@ is_copy_deleted() { ! recorded "created $copy_file" && ! recorded "original $cop
 
 delete_copy() {
 	require_unchanged "$copy_file" "$copy_sum" || return
+	for _link in "${file%/*/*}"/*.service.d/*-former.conf; do
+		[ "$(readlink "$_link")" != "$copy_file" ] || rm -f "$_link"
+	done
 	if [ -f "$S/original/$copy_name" ]; then mv -f "$S/original/$copy_name" "$copy_file"; else rm -f "$copy_file"; fi || return
 	forget 0 "created $copy_file"
 	forget 0 "original $copy_file"

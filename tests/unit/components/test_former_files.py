@@ -130,7 +130,7 @@ def test_a_copy_from_release_0_8_gets_the_new_proxy_for_derived_variables(tmp_pa
     assert read(site.file) == site.original + "LATER=1\n"
 
 
-@pytest.mark.parametrize("actions", [["set", "unset"], ["set", "reset"]])
+@pytest.mark.parametrize("actions", [["set", "unset"], ["reset"]])
 def test_the_site_rewrites_its_file_after_editing_the_copy(tmp_path, actions):
     site = Site(tmp_path, PROFILE, "SITE1=1\n")
     site.perform("set")
@@ -139,6 +139,18 @@ def test_the_site_rewrites_its_file_after_editing_the_copy(tmp_path, actions):
     for action in actions:
         site.perform(action)
         assert site.read_settings() == {"SITE1": "3", "SITE2": "2"}
+
+
+def test_a_service_that_shares_the_drop_in_keeps_the_other_settings(tmp_path):
+    site = Site(tmp_path, DROP_IN, "LimitNOFILE=4096\n")
+    folder = site.file.parent.with_name("containerd.service.d")
+    folder.mkdir()
+    (folder / "proxy.conf").symlink_to(site.file)
+
+    site.perform("set")
+    assert "LimitNOFILE=4096" in read(folder / "proxy-former.conf")
+    site.perform("unset")
+    assert [read(file) for file in folder.iterdir()] == [site.original]
 
 
 def test_a_copy_that_is_edited_during_the_run_is_not_deleted(tmp_path):
