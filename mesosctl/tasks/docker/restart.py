@@ -85,7 +85,7 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
 
 def _format_reassurance(engine: DockerFacts, survivors: str) -> str:
     """Return a shell command with which a dry run notes that the containers survive the restart, if they do."""
-    if explain_unavailable_live_restore(engine):
+    if daemon_json.find_syntax_error(engine.settings) or explain_unavailable_live_restore(engine):
         return ":"
     note = f"note: {survivors} keep running while Docker restarts, including those that Mesos has not started"
     return f'if [ "$w" = 0 ]; then echo {sh(note)}; fi'
