@@ -111,3 +111,18 @@ def test_filling_a_volume_spares_mounts_in_leftovers_and_refuses_one_in_the_volu
     mount(path / "archive")
     with pytest.raises(OSError, match="first unmount"):
         run_script(Swap.for_volume(volume).prepare())
+
+
+def test_moving_zookeeper_deletes_its_old_files_but_no_mount(tmp_path, mount):
+    script = read_compact_script("resources/trees.sh") + read_compact_script("tasks/zookeeper/move.sh")
+    data = tmp_path / "version-2"
+    data.joinpath("a folder").mkdir(parents=True)
+    for name in ("log.1", "snapshot.1", "a folder/file"):
+        data.joinpath(name).touch()
+
+    run_script(f'{script}zk_delete rest "$1"', tmp_path)
+    assert os.listdir(data) == ["log.1"]
+
+    mount(data / "archive")
+    with pytest.raises(OSError, match="first unmount"):
+        run_script(f'{script}zk_delete rest "$1"', tmp_path)

@@ -253,6 +253,23 @@ def test_a_partial_reset_does_not_delete_the_apps_of_the_other_hosts(mesosctl, h
     mesosctl(f"{line} --accept last-server")
 
 
+@pytest.mark.parametrize(
+    ("distribution", "mount", "code"),
+    [
+        ("bundled", "/work/slaves/a/frameworks/f/executors/e/runs/c/data", 4),
+        ("preinstalled", "/work/slaves/a/frameworks/f/executors/e/runs/c/data", 0),
+        ("preinstalled", "/work/volumes/roles/db/id/archive", 4),
+    ],
+)
+def test_a_mount_stops_a_reset_unless_it_ends_with_its_task(distribution, mount, code, mesosctl, hosts, monkeypatch):
+    with Path("inventory.yaml").open("a") as inventory:
+        inventory.write(f"distribution: {distribution}\n")
+    monkeypatch.setattr("mesosctl.resources.reader.ResultReader.notes", [mount])
+
+    printed = mesosctl("reset --data --yes-really demo", code)
+    assert (f"umount {mount}" in printed.err) == (hosts.written == []) == (code == 4)
+
+
 class Scripted(Operation):
     action = "scripted"
 
