@@ -22,7 +22,7 @@ from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.setup import mounted_folders
+from mesosctl.operations.storage import mounted_folders
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import host_list, plural
 
