@@ -10,7 +10,12 @@ from tests.versions.systems import REPOSITORY, SYSTEMS, System
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 
-SUBJECTS = {"ingress": "test_ingress*.py", "names": "test_name*.py", "acme": "test_acme.py"}
+SUBJECTS = {
+    "ingress": "test_ingress*.py",
+    "names": "test_name*.py",
+    "acme": "test_acme.py",
+    "filter": "test_task_port_rules.py",
+}
 """Their files in tests/integration."""
 WITHOUT_COMPILERS = "not TestMatrix or glibc or busybox"
 """The other clients of the names' tests are compiled, or need Java."""

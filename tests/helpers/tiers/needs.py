@@ -23,6 +23,7 @@ LINUX = "Linux"
 ROOT = "root"
 HOSTS = "local hosts"
 """Root with all rights, as it takes for labs, Docker engines, namespaces and looking into other users' processes."""
+NETWORK_NAMESPACES = "the right to create network namespaces"
 ANSIBLE = "ansible-core"
 IPV6 = "IPv6 on loopback"
 NO_FIREWALL = "a machine without ufw and firewalld"
@@ -86,6 +87,8 @@ def _lacking(need: str) -> str:
         is_present = sys.platform == "linux"
     elif need == ROOT:
         is_present = os.geteuid() == 0
+    elif need == NETWORK_NAMESPACES:
+        is_present = subprocess.run(["sh", "-c", "unshare --net true"], capture_output=True).returncode == 0
     elif need == ANSIBLE:
         is_present = importlib.util.find_spec("ansible") is not None
     elif need == IPV6:
