@@ -18,12 +18,13 @@ from typing import NamedTuple
 
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.scripts import render_script, run_query
-from mesosctl.facts import Facts
+from mesosctl.facts import Facts, site_listeners
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import format_entries, without_comments
 from mesosctl.resources.types import Directory
+from mesosctl.tasks.firewall.site_services import list_ranges_with_rules
 from mesosctl.tasks.safety_checks.claims import Claims, list_bootstrap_claims, list_unit_paths
 
 
@@ -42,7 +43,24 @@ class PortHolder(NamedTuple):
 
 def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """Return the host's facts, with the occupants of everything that `bootstrap` would use. Raises TransportError."""
+    facts = _add_site_listeners(cluster, host, facts, execute)
     return inspect_claims(list_bootstrap_claims(cluster, host, facts), host.name, facts, execute)
+
+
+def _add_site_listeners(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
+    """Return the host's facts with the site's services at the task ports, if any rules apply to those ports."""
+    ranges = list_ranges_with_rules(cluster, host, facts)
+    if not ranges:
+        return facts
+
+    variables = {
+        "port_filter": " or ".join(f"( sport >= :{part.start} and sport <= :{part[-1]} )" for part in ranges),
+        "cgroups_root": cluster.agent(host).flags.get("cgroups_root", "mesos").strip("/"),
+        "docker_client": facts.docker_engine.client if facts.docker_engine.version else "",
+    }
+    script = without_comments(render_script("facts/site_listeners.sh", variables))
+    listeners = site_listeners.read(run_query([script], host.name, execute, PrintedValues))
+    return replace(facts, firewall=replace(facts.firewall, site_listeners=listeners))
 
 
 def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import field
@@ -12,6 +13,7 @@ from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.network import Interface, parse_interface
+from mesosctl.facts.site_listeners import SiteListener
 from mesosctl.support.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
@@ -59,7 +61,7 @@ class Zone(NamedTuple):
 class FirewallFacts:
     """The state of a host's firewalls.
 
-    `added` and `has_task_port_rules` are always collected. The other fields are collected only if mesosctl manages the
+    `added` and the task port rules are always collected. The other fields are collected only if mesosctl manages the
     firewall, or for `mesosctl check`.
     """
 
@@ -77,18 +79,24 @@ class FirewallFacts:
     """Empty unless firewalld runs."""
     default_zone: str = "public"
     service_ports: tuple[tuple[str, str], ...] = ()
-    """A pair (service, TCP port or range) for each port of the zones' services. Collected only for `mesosctl check`."""
+    """A pair (service, TCP port or range) for each port of the zones' services."""
     devices: Mapping[str, str] = field(default_factory=dict)
     """The network interface of each of the host's addresses."""
     interfaces: tuple[Interface, ...] = ()
     """All of the host's addresses. Collected on agents whose task ports may be private, and for `mesosctl check`."""
     has_task_port_rules: bool = False
     """Whether the host has the file with the rules for private task ports."""
+    task_port_rules: str = ""
+    """The content of that file."""
+    site_listeners: tuple[SiteListener, ...] = ()
+    """The site's own services at the task ports. Collected with `Extra.OCCUPANTS`, if rules apply to those ports."""
     firewalld_error: str = ""
     """The error if firewalld is running but could not be queried."""
     ufw: bool = False
     """Whether ufw is active."""
     ufw_ipv6: bool = False
+    ufw_site_ports: tuple[str, ...] = ()
+    """The TCP ports and ranges that the site has opened or closed for everybody."""
     iptables: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The lines of the table `filter`, by program, such as `ip6tables`. Collected only for `mesosctl check`."""
     nftables: str = ""
@@ -123,10 +131,12 @@ def read(answer: PrintedValues) -> FirewallFacts:
         service_ports=tuple(answer.pairs("firewalld_service")),
         devices=dict(answer.pairs("device")),
         interfaces=tuple(map(parse_interface, answer.all("interface"))),
-        has_task_port_rules=bool(answer.first("task_port_rules")),
+        has_task_port_rules=bool(answer.all("task_port_rules")),
+        task_port_rules=base64.b64decode(answer.first("task_port_rules")).decode(errors="replace"),
         firewalld_error=answer.first("firewalld_error"),
         ufw=bool(answer.first("ufw")),
         ufw_ipv6=bool(answer.first("ufw_ipv6")),
+        ufw_site_ports=tuple(_parse_ufw_site_ports(answer)),
         iptables=iptables,
         nftables=answer.first("nftables"),
     )
@@ -164,6 +174,19 @@ def _parse_firewalld_zones(lines: list[str]) -> tuple[tuple[Zone, ...], list[Fir
         for name, zone_settings in settings.items()
     )
     return zones, rules
+
+
+def _parse_ufw_site_ports(answer: PrintedValues) -> Iterator[str]:
+    if answer.first("ufw_accepts_all"):
+        yield "1-65535"
+    for line in answer.all("ufw_rule"):
+        rule, _, comment = line.partition(" comment=")
+        if comment == b"mesosctl".hex() or rule.startswith("route:"):
+            continue
+        # The rule of an application profile has further words before its direction.
+        match rule.split():
+            case [_, "tcp" | "any", ports, "0.0.0.0/0", "any", "0.0.0.0/0", *_, "in"]:
+                yield from ports.replace("any", "1:65535").replace(":", "-").split(",")
 
 
 def _parse_ufw_rules(lines: list[str]) -> Iterator[tuple[FirewallRule, str]]:

@@ -4,7 +4,7 @@ report_devices() { ip -o address show 2>/dev/null | sed "s/^[0-9]*: \([^ ]*\) *[
 if [ -f "$S/firewall" ]; then
 	while read -r _line; do note firewall_added "$_line"; done <"$S/firewall"
 fi
-[ ! -f /etc/mesos-task-ports.nft ] || note task_port_rules 1
+[ ! -f /etc/mesos-task-ports.nft ] || note task_port_rules "$(base64 -w 0 </etc/mesos-task-ports.nft)"
 if [ "$may_filter" = 1 ] || [ "$deep" = 1 ]; then
 	if locate ip; then
 		note_addresses interface
@@ -21,7 +21,7 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 		case $? in
 		0)
 			printf '%s\n' "$_out" | sed -n "/^[^ 	]/s/^/$n firewalld /p; /^ *\(target\|interfaces\|sources\|services\|ports\):\|^	rule /s/^/$n firewalld /p"
-			[ "$deep" != 1 ] || for _service in $(printf '%s\n' "$_out" | sed -n 's/^ *services://p' | tr ' ' '\n' | sort -u); do
+			for _service in $(printf '%s\n' "$_out" | sed -n 's/^ *services://p' | tr ' ' '\n' | sort -u); do
 				_file=/etc/firewalld/services/$_service.xml
 				[ -f "$_file" ] || _file=/usr/lib/firewalld/services/$_service.xml
 				sed -n "/<port .*protocol=\"tcp\"/s/.* port=\"\([0-9][0-9-]*\)\".*/$n firewalld_service $_service \1/p" "$_file" 2>/dev/null
@@ -41,7 +41,7 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 	done </etc/ufw/ufw.conf
 	if [ -n "$_enabled" ] && locate ufw && iptables -w -S ufw-user-input >/dev/null 2>&1; then
 		note ufw 1
-		sed -n "s/^### tuple ### /$n ufw_rule /p; s/^IPV6=[\"']*[Yy][Ee][Ss].*/$n ufw_ipv6 1/p" \
+		sed -n "s/^### tuple ### /$n ufw_rule /p; s/^IPV6=[\"']*[Yy][Ee][Ss].*/$n ufw_ipv6 1/p; s/^DEFAULT_INPUT_POLICY=[\"']*ACCEPT.*/$n ufw_accepts_all 1/p" \
 			/etc/default/ufw /etc/ufw/user.rules /etc/ufw/user6.rules 2>/dev/null
 	fi
 fi

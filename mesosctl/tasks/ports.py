@@ -199,16 +199,24 @@ def list_task_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     if not host.has(Role.AGENT):
         return
 
-    resources = cluster.agent(host).resources
-    # A reserved resource has a name such as `ports(role)`.
-    offered = [value for name, value in resources.items() if name.partition("(")[0] == "ports"] or [TASK_PORTS]
     path = ("mesos", "agent", "resources", "ports")
     callers = frozenset({Role.MARATHON, Role.INGRESS})
     if cluster.with_role(Role.NAMES):
         # Each agent forwards the connections to an app's VIP to the app's tasks on other agents.
         callers |= {Role.AGENT}
-    for first, last in re.findall(r"(\d+) *- *(\d+)", " ".join(offered)):
-        yield Port(int(first), "the tasks", path=path, program="", callers=callers, for_users=True, last=int(last))
+    for ranges in parse_offered_ports(cluster, host).values():
+        for part in ranges:
+            yield Port(part.start, "the tasks", path, program="", callers=callers, for_users=True, last=part.stop - 1)
+
+
+def parse_offered_ports(cluster: DeclaredCluster, host: Host) -> dict[str, list[range]]:
+    """Return an agent's ranges of ports by the name of their resource: `ports`, or `ports(ROLE)` if reserved."""
+    resources = cluster.agent(host).resources
+    offered = {name: value for name, value in resources.items() if name.partition("(")[0] == "ports"}
+    return {
+        name: [range(int(first), int(last) + 1) for first, last in re.findall(r"(\d+) *- *(\d+)", value)]
+        for name, value in (offered or {"ports": TASK_PORTS}).items()
+    }
 
 
 def list_service_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:

@@ -12,13 +12,15 @@ from mesosctl.inspection.check.packet_filter.ports import find_filtered_ports
 from mesosctl.model.cluster import LATEST_EDITION
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import ports
-from mesosctl.tasks.firewall import opening, rules, task_port_policy
+from mesosctl.tasks.firewall import opening, rules, site_services, task_port_policy
 from mesosctl.tasks.firewall.exposure import ExposedPort, find_exposed_ports
 
 
 def check_firewall(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host. There is an OK result only if there is nothing else to report."""
     results = [*_check_cluster_admitted(view), *_check_plain_rules(view), *check_task_ports(view)]
+    for problem in site_services.find_warnings(view.cluster, {view.host.name: view.facts}):
+        results.append(view.warning("firewall", problem.text, problem.fix))
     for exposure in find_exposed_ports(view.cluster, view.host, view.facts):
         results.append(_make_exposure_warning(view, exposure))
     yield from [result for result in results if result.severity is not Severity.OK] or results[:1]

@@ -21,6 +21,34 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "task-port-in-use",
+        meaning="A service that is not a task listens at a port that the agent offers to tasks. mesosctl's rules for "
+        "those ports would cut it off from public clients, or open the host's firewall for it.",
+        advice="Move the service, or take its port out of the agent's `resources`. The message shows the line for the "
+        "inventory.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "stale-filter",
+        meaning="A host has missed a change of the cluster's members, for example because it was down. Its port filter "
+        "locks out a new host, or still admits a former one.",
+        advice="Run `mesosctl bootstrap --limit HOST`.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "task-port-rules",
+        meaning="The nftables rules that keep an agent's task ports private are not loaded.",
+        advice="Run `mesosctl bootstrap --limit HOST`.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "docker-rules",
+        meaning="Docker's packet rules have vanished, usually because a firewall such as `nftables.service` has "
+        "flushed all rules. Containers lose their outgoing connections, and cannot publish ports.",
+        advice="Restart Docker on the host. Without `live-restore` that stops its containers, so drain it first.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "host-address",
         meaning="mesosctl cannot tell at which IP address the other hosts can reach this host. The host has several "
         "addresses, or does not have the expected one. With a wrong address, its services would be unreachable.",

@@ -29,12 +29,13 @@ class FirewallGap(NamedTuple):
 
     def includes(self, port: Port) -> bool:
         """Return whether this gap opens `port`. If `port` is a range, any overlap counts."""
-        first, _, last = self.span.partition("-")
-        if not f"{first}{last}".isdigit():
-            return False
-        gap_start, gap_end = int(first), int(last or first)
-        port_end = max(port.number, port.last)  # `port.last` is 0 unless the port is a range
-        return gap_start <= port_end and port.number <= gap_end
+        return overlaps(self.span, port.number, max(port.number, port.last))  # `port.last` is 0 for a single port
+
+
+def overlaps(span: str, first: int, last: int) -> bool:
+    """Return whether a firewall's port or range, such as `9000-9099`, has any of the ports from `first` to `last`."""
+    start, _, end = span.partition("-")
+    return f"{start}{end}".isdigit() and int(start) <= last and first <= int(end or start)
 
 
 class ExposedPort(NamedTuple):
@@ -59,6 +60,19 @@ def find_exposed_ports(cluster: Cluster, host: Host, facts: Facts) -> Iterator[E
             continue
         if gap := next((gap for gap in gaps if gap.includes(port)), None):
             yield ExposedPort(port, gap)
+
+
+def is_closed_by_default(port: int, host: Host, facts: Facts) -> bool:
+    """Return whether firewalld or ufw blocks a TCP port only because none of the site's rules covers all clients."""
+    firewall = facts.firewall
+    if firewall.ufw and not any(overlaps(span, port, port) for span in firewall.ufw_site_ports):
+        return True
+
+    for zone in rules.find_host_zones(host, facts):
+        gaps = (*_find_gaps_in_zone(zone, firewall), *_find_gaps_in_rules(firewall, [zone]))
+        if not (zone.accepts_all or any(overlaps(gap.span, port, port) for gap in gaps)):
+            return True
+    return False
 
 
 def _find_gaps_in_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:

@@ -60,13 +60,30 @@ def describe_obstacle(cluster: DeclaredCluster, facts: Facts) -> str:
     return "" if facts.init == "systemd" else "the host has no systemd"
 
 
+def is_filtered(cluster: DeclaredCluster, host: Host, facts: Facts) -> bool:
+    """Return whether `bootstrap` gives this host the rules for private task ports."""
+    return should_be_private(cluster, host, facts) and not describe_obstacle(cluster, facts)
+
+
 def list_private_ranges(cluster: DeclaredCluster, host: Host) -> list[range]:
     """Return the ports that a host offers to tasks, without 80, 443 and the ports of sshd and the host's services."""
-    services = (*ports.list_listening_ports(cluster, host), *ports.list_service_ports(cluster, host))
-    exempt = [*map(_to_range, services), *(range(number, number + 1) for number in _WEB_PORTS)]
+    return remove_ports(list_unshared_ranges(cluster, host), _WEB_PORTS)
 
+
+def list_unshared_ranges(cluster: DeclaredCluster, host: Host) -> list[range]:
+    """Return the ports that a host offers to tasks, without the ports of sshd and the host's services."""
+    services = (*ports.list_listening_ports(cluster, host), *ports.list_service_ports(cluster, host))
     ranges = [_to_range(port) for port in ports.list_task_ports(cluster, host)]
-    for gap in exempt:
+    return _remove_ranges(ranges, map(_to_range, services))
+
+
+def remove_ports(ranges: list[range], numbers: Iterable[int]) -> list[range]:
+    """Return the parts of the ranges that remain without these ports."""
+    return _remove_ranges(ranges, (range(number, number + 1) for number in numbers))
+
+
+def _remove_ranges(ranges: list[range], gaps: Iterable[range]) -> list[range]:
+    for gap in gaps:
         ranges = [part for whole in ranges for part in _cut_out(whole, gap)]
     return ranges
 

@@ -18,6 +18,7 @@ from mesosctl.problems import Problem
 from mesosctl.tasks import Effect
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.firewall import site_services
 from mesosctl.tasks.safety_checks import (
     agents,
     authority,
@@ -156,6 +157,18 @@ CHECKS = (
     SafetyCheck("ownership", _check_ownership, _SETUP | _SERVICES, needs=[Extra.OCCUPANTS]),
     SafetyCheck("first secrets", _check_first_secrets, components_of_stages("configure")),
     SafetyCheck("certificates", _check_certificates, components_of_stages("configure", "ingress", "monitoring")),
+    SafetyCheck(
+        "cut-off services",
+        apply_to_hosts(site_services.refuse_cutting_off),
+        frozenset({"task_ports"}),
+        needs=[Extra.OCCUPANTS],
+    ),
+    SafetyCheck(
+        "exposed services",
+        apply_to_hosts(site_services.refuse_exposing),
+        frozenset({"firewall"}),
+        needs=[Extra.OCCUPANTS],
+    ),
     SafetyCheck("firewalls of the servers", firewall.find_refusals, components_of_stages("configure")),
     SafetyCheck(
         "ZooKeeper's data",

@@ -72,7 +72,7 @@ def test_a_public_address_in_front_of_nat_counts_or_can_be_stated() -> None:
 @pytest.mark.parametrize("more", ["", "defaults: 2", "defaults: 3\ntask_ports: {private: false}"])
 def test_other_editions_get_nothing_and_lose_the_rules(more: str) -> None:
     assert resources_of(cluster_of(more)) == {}
-    assert list(resources_of(cluster_of(more), "task_port_rules 1")) == [
+    assert list(resources_of(cluster_of(more), "task_port_rules ")) == [
         SERVICE,
         "no nftables table mesosctl_task_ports",
         f"file {task_port_filter.UNIT}",
