@@ -9,6 +9,7 @@ import fcntl
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from mesosctl import tasks
@@ -17,6 +18,7 @@ from mesosctl.ansible.gate import ACTION, Admission, Gate, advice_for_ansible
 from mesosctl.engine import audit, lock, rolling, upload
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
+from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -26,7 +28,7 @@ from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import proxy_gate, record
 from mesosctl.operations.dependents.listing import may_run
-from mesosctl.operations.parts import package_removals
+from mesosctl.operations.parts import package_removals, port_filters
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
@@ -160,6 +162,10 @@ class HostComponents:
             self.gate.get_admission(instead_of=admission)
             return self.apply(request)
 
+        filter_results: list[Result] = []
+        if admission.filter_update and record.makes_hosts_members(request.components):
+            filter_results = self._update_filters_once(request, admission, admission.filter_update)
+
         cluster = self._prepare_cluster(admission, request.components, host)
         # Older clusters have one credential that all agents share. An agent must keep using that credential until every
         # master accepts the agent's own credential.
@@ -183,7 +189,7 @@ class HostComponents:
             request, cluster, facts, package_removals.allow_predicted_removals(resources, facts)
         )
         self._remember_updated_master(request, admission, host, facts)
-        return applied
+        return replace(applied, results=(*filter_results, *applied.results))
 
     def remove_lost_roles(self, request: Request) -> AppliedComponents:
         """Remove the services of the cluster roles (master, agent, and so on) that a host no longer has."""
@@ -230,6 +236,34 @@ class HostComponents:
         return self._apply_resources(
             request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts)
         )
+
+    def _update_filters_once(
+        self, request: Request, admission: Admission, update: port_filters.FilterUpdate
+    ) -> list[Result]:
+        """Update the port filters of all hosts. The first task does that and gets the results, and the others wait."""
+        cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
+        context = self.gate.make_context(cluster, update.hosts)
+        results: list[Result] = []
+
+        def update_host(run: Run, host: Host) -> None:
+            def execute(program: str, on_line: Callable[[str], None]) -> None:
+                run.connection(host).run(program, on_line, timeout=run.options.host_timeout)
+
+            facts = run.facts[host.name]
+            applied = replace(self, name=host.name, execute=execute)._apply_resources(
+                replace(request, part=ApplyOptions()), cluster, facts, update.step.resources(cluster, host, facts)
+            )
+            results.extend(replace(result, resource=f"{host.name}: {result.resource}") for result in applied.results)
+
+        def update_all() -> bool:
+            with context.open_run() as run:
+                run.gather()
+                run.on_hosts(update.step.stage.name, run.alive, partial(update_host, run))
+            port_filters.warn_of_missed_hosts(run.report.failures, context)
+            return True
+
+        memory.once("port filters", update_all)
+        return results
 
     def _test_proxy(self, survey: SurveyedRun) -> bool:
         """Test the HTTP proxy from this host, and raise MesosctlError if the test fails.

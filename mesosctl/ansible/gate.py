@@ -32,6 +32,7 @@ from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import record, runner
 from mesosctl.operations.context import CONTROL_MACHINE, ClusterReader
 from mesosctl.operations.events import Events
+from mesosctl.operations.parts import port_filters
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.setup.bootstrap import Bootstrap, describe_exposure
 from mesosctl.operations.upgrade import implicit
@@ -41,6 +42,7 @@ from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.firewall import site_services
 from mesosctl.tasks.record import cache, members
 from mesosctl.tasks.safety_checks import agents, authority, edition
 from mesosctl.tasks.safety_checks.check import SurveyedRun
@@ -78,6 +80,8 @@ class Admission:
     """
     may_disable_overrides: frozenset[str]
     """The new hosts whose older proxy settings are disabled, because the proxy has passed its test there."""
+    filter_update: port_filters.FilterUpdate | None
+    """The change of addresses in the hosts' port filters, including those of hosts on which no role will run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -168,7 +172,7 @@ class Gate:
             context, survey = checked.context, checked.surveyed_run
             former = self._find_former_members(context)
             _refuse_what_needs_bootstrap(context, survey, former)
-            _announce_side_effects(context)
+            _announce_side_effects(context, survey)
 
         admission_id = secrets.token_hex(8)
         self.memory.within(admission_id).put("survey", survey)
@@ -186,6 +190,7 @@ class Gate:
             packages={name: facts.packages for name, facts in survey.facts.items()},
             former={host.name: host for host in former},
             may_disable_overrides=frozenset(context.survey.may_disable_overrides),
+            filter_update=port_filters.plan_update_for_playbook(context),
         )
 
     def _find_former_members(self, context: ClusterReader) -> dict[Host, Facts]:
@@ -234,7 +239,7 @@ def _refuse_what_needs_bootstrap(context: ClusterReader, survey: SurveyedRun, fo
         refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
 
 
-def _announce_side_effects(context: ClusterReader) -> None:
+def _announce_side_effects(context: ClusterReader, survey: SurveyedRun) -> None:
     """Warn about new members, hosts that are set up without passwords, and overdue work on certificates.
 
     `mesosctl bootstrap` prints such warnings too.
@@ -242,7 +247,10 @@ def _announce_side_effects(context: ClusterReader) -> None:
     _announce_new_members(context)
     if warning := describe_exposure(context):
         context.events.warn(warning)
-    for problem in authority.warn_of_postponed_work(context.cluster, context.facts):
+    for problem in (
+        *site_services.find_warnings(context.cluster, survey.facts),
+        *authority.warn_of_postponed_work(context.cluster, context.facts),
+    ):
         context.events.warn(f"{problem}; {problem.fix}")
 
 

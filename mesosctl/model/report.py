@@ -182,6 +182,7 @@ class Report:
             host.stages += later.stages
             host.failure = host.failure or later.failure
             host.notes += [note for note in later.notes if note not in host.notes]
+            host.brief_notes |= later.brief_notes
 
 
 def new_run_id() -> str:

@@ -13,19 +13,24 @@ import signal
 import socket
 import subprocess
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
+from mesosctl.facts import make_typical_facts
+from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.tasks.firewall.task_port_filter import TABLE, UNIT, FilterUnit, render_rules
+from mesosctl.model import Cluster
+from mesosctl.tasks.firewall.members import AddressChange, build_task_port_update
+from mesosctl.tasks.firewall.task_port_filter import HAS_RULES, RULES, TABLE, UNIT, FilterUnit, render_rules
 from mesosctl.templates import render
 from tests.helpers.tiers import needs
 from tests.helpers.waiting import eventually
 from tests.integration.namespaces import Namespace, temporary_namespace
 
-pytestmark = pytest.mark.needs(needs.HOSTS, needs.IPV6, "ip", "nft")
+pytestmark = pytest.mark.needs(needs.NETWORK_NAMESPACES, needs.IPV6, "ip", "nft")
 
 AGENT, AGENT6, STRANGER, STRANGER6 = "203.0.113.5", "2001:db8::5", "203.0.113.99", "2001:db8::99"
 CONTAINER, CONTAINER6 = "172.17.0.2", "fd00:17::2"
@@ -52,8 +57,12 @@ table inet docker {{
 """
 
 
+def make_cluster() -> Cluster:
+    return read_bytes(INVENTORY.encode(), Path("/nonexistent/inventory.yaml"), require_secrets=False).cluster
+
+
 def make_rules() -> str:
-    cluster = read_bytes(INVENTORY.encode(), Path("/nonexistent/inventory.yaml"), require_secrets=False).cluster
+    cluster = make_cluster()
     return render_rules(cluster, cluster.host("a1"))
 
 
@@ -170,6 +179,30 @@ def test_loading_the_rules_keeps_open_connections_and_other_tables(site: Site) -
     assert site.agent.sh("nft list table inet docker") == others
 
 
+def test_an_update_of_the_members_takes_effect_at_once(site: Site, tmp_path: Path) -> None:
+    change = AddressChange(current=frozenset({STRANGER, STRANGER6}), former=frozenset({"192.0.2.1", "2001:db8:1::1"}))
+    facts = replace(make_typical_facts("debian"), firewall=FirewallFacts(task_port_rules=make_rules()))
+    (command,) = build_task_port_update(change, make_cluster(), facts)
+
+    try:
+        site.agent.sh(f"{command.apply}; {command.check}".replace(RULES, str(tmp_path / "rules.nft")))
+        for source in (STRANGER, STRANGER6, *ADMITTED):
+            agent = AGENT6 if ":" in source else AGENT
+            is_reached = site.is_reached(site.outside.open_socket(source), agent, site.agent.open_socket(agent, 31005))
+            assert is_reached is (source not in change.former), source
+    finally:
+        site.load_rules()
+
+
+@pytest.mark.parametrize(
+    "part", ["ruleset", f"table inet {TABLE}", f"chain inet {TABLE} new_connection", f"set inet {TABLE} ports"]
+)
+def test_a_flush_of_any_part_is_noticed(part: str) -> None:
+    with temporary_namespace("emptied") as host:
+        host.sh(f"nft -f -; {HAS_RULES}", make_rules())
+        host.sh(f"nft flush {part}; ! {HAS_RULES}")
+
+
 def test_the_service_loads_the_rules_again_after_each_flush(tmp_path: Path) -> None:
     rules = tmp_path / "rules.nft"
     rules.write_text(make_rules())
@@ -181,6 +214,7 @@ def test_the_service_loads_the_rules_again_after_each_flush(tmp_path: Path) -> N
             for _ in range(3):
                 eventually(lambda: TABLE in host.sh("nft list tables"))
                 host.sh("nft flush ruleset")
+            assert service.poll() is None
         finally:
             os.killpg(service.pid, signal.SIGKILL)
             service.wait()

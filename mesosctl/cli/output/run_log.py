@@ -25,6 +25,7 @@ from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, StageNumbers, Status
 from mesosctl.operations import record
 from mesosctl.operations.bundles.stages import IMAGES, PARTS
+from mesosctl.operations.parts import port_filters
 from mesosctl.support.text import plural
 from mesosctl.tasks import STAGES, Stage
 
@@ -38,11 +39,11 @@ MIN_FILES_TO_COUNT = 3
 def collect_stage_titles(stages: Iterable[Stage]) -> dict[str, str]:
     """Map the name of each stage to its title, in the order in which the stages run.
 
-    Besides `stages`, the result has three stages that any command may add. `record.STAGE` updates the list of hosts
-    that the cluster stores about itself. The other two are for hosts without internet access: `PARTS` uploads the
+    Besides `stages`, the result has the stages that a command may add. Two update the lists of hosts in the port
+    filters and in the cluster record. The other two are for hosts without internet access: `PARTS` uploads the
     installation files, and `IMAGES` loads the Docker images.
     """
-    return {stage.name: stage.title for stage in (record.STAGE, PARTS, *stages, IMAGES)}
+    return {stage.name: stage.title for stage in (port_filters.STAGE, record.STAGE, PARTS, *stages, IMAGES)}
 
 
 class StageLog:

@@ -36,7 +36,7 @@ from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.hosts import remove
-from mesosctl.operations.parts import services
+from mesosctl.operations.parts import port_filters, services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.refusals import SafetyRefusal, refuse
@@ -45,6 +45,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.support.text import host_list
 from mesosctl.tasks import components
+from mesosctl.tasks.firewall.members import find_address_change
 from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.ssh.policy import uses_operator_key
 from mesosctl.tasks.status import majority
@@ -220,6 +221,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             remove.cancel_drain(new_context, host)
             remove.give_up_or_warn(new_context, host, volume_moves.list_agent_hostnames(context.cluster, host))
         orphaned_workloads.end_former_marathons(new_context, plan.losses.former_marathons)
+
+        # The provider may give a lost host's address to somebody else.
+        run(port_filters.make_step(find_address_change(new_context.cluster, (), context.facts)))
 
         # Update the hosts' SSH files. If the cluster has operator keys but this machine has none, the next bootstrap
         # makes the update.

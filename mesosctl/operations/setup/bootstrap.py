@@ -21,7 +21,7 @@ from mesosctl.operations.access import agent_logins, operator_key
 from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Plan, add_dry_run, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
-from mesosctl.operations.parts import key_files
+from mesosctl.operations.parts import key_files, port_filters
 from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import require_intact_data
 from mesosctl.operations.refusals import refuse
@@ -31,7 +31,7 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.firewall import open_cluster
+from mesosctl.tasks.firewall import open_cluster, site_services
 from mesosctl.tasks.network.hosts_file import has_line
 from mesosctl.tasks.safety_checks import authority, edition, state_folder
 from mesosctl.tasks.safety_checks.identity import CLUSTER_NAME
@@ -49,6 +49,8 @@ class BootstrapPlan(Plan):
     """The loss of data to warn about, if ZooKeeper's servers were reinstalled. `bootstrap` does not restore the
     data.
     """
+    filter_update: port_filters.FilterUpdate | None = None
+    """The change of addresses in the port filters that `--limit` leaves out, or None if they need none."""
 
     def list_changes_to_installed_hosts(self) -> list[str]:
         """Return the ids of the resources that the dry run would change on hosts that are already set up."""
@@ -121,6 +123,15 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             proxy.print_proxy_warnings(context, context.facts)
 
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
+        """Return the plan with its dry run, and with the update of the port filters that `--limit` leaves out."""
+        update = port_filters.plan_update(context)
+        plan = self._preview_selected_hosts(replace(plan, filter_update=update), context)
+        if update and plan.report and not plan.report.interrupted:
+            plan.report.add(update.dry_run(context))
+            return replace(plan, pending=True)
+        return plan
+
+    def _preview_selected_hosts(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Print the warnings, and return the plan with its dry run and with any upgrade that the dry run reveals.
 
         With `--yes`, nobody reads the preview. A dry run is then made only if it is needed to detect an upgrade.
@@ -151,6 +162,10 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 
     def apply(self, plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
         """Apply the plan's steps. The outcome's report has each host's results, also after a failure or Ctrl-C."""
+        # The filters come first. They must admit a host before its services start, and the cluster record forgets a
+        # host's former address when the steps begin.
+        filter_report = plan.filter_update.apply(context) if plan.filter_update else None
+
         # A new agent can register only once the masters know its credentials. So update the masters first, even if
         # `--limit` does not select them.
         if masters := _find_masters_lacking_logins(context):
@@ -166,6 +181,13 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             report = context.apply_steps(plan.steps, diff=context.diff, release_locks=True)
             proxy.explain_failures(context, report)
             outcome = canary.Upgraded(report=report)
+
+        if filter_report:
+            # The audit log has the original reports, so they are joined in a new one.
+            joined = replace(outcome.report, hosts={}, seconds=0.0)
+            joined.add(filter_report)
+            joined.add(outcome.report)
+            outcome = replace(outcome, report=joined)
 
         proxy.warn_of_outdated_apps(context)
         return outcome
@@ -277,7 +299,9 @@ def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
     if key_files.is_borrowed(cluster) and uses_operator_key(cluster):
         events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
 
+    checked_facts = context.survey.verdict.checked_run.facts if context.survey.verdict else {}
     for problem in (
+        *site_services.find_warnings(cluster, checked_facts),
         *authority.warn_of_postponed_work(cluster, context.facts),
         *state_folder.find_clusters_sharing_secrets(cluster),
     ):

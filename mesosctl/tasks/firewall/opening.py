@@ -8,6 +8,7 @@ obsolete rules.
 from __future__ import annotations
 
 from mesosctl.facts import Facts
+from mesosctl.facts.firewall import FirewallRule
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.firewall import edit, rules
@@ -37,11 +38,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         commands.append(Command(name="firewall rules", check=notes or ":", apply=":", revert=revert))
 
     if missing := rules.list_missing_rules(cluster, host, facts):
-        name = f"{firewall.active}: open {rules.summarize_rules(missing)}"
-        check = edit.build_program("has_rules", missing)
-        apply = edit.build_program("add_rules", missing)
-        commands.append(Command(name=name, check=check, apply=apply))
+        commands.append(make_command(missing, facts))
     return commands
+
+
+def make_command(missing: list[FirewallRule], facts: Facts) -> Command:
+    """Return the command that adds these rules."""
+    name = f"{facts.firewall.active}: open {rules.summarize_rules(missing)}"
+    check = edit.build_program("has_rules", missing)
+    apply = edit.build_program("add_rules", missing)
+    return Command(name=name, check=check, apply=apply)
 
 
 def find_firewall_problems(cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, str]]:

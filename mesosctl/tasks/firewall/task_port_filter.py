@@ -27,7 +27,9 @@ UNIT = f"/etc/systemd/system/{SERVICE}.service"
 RULES = f"/etc/{SERVICE}.nft"
 PACKAGE = "nftables"
 TABLE = "mesosctl_task_ports"
-_HAS_TABLE = f"nft list table inet {TABLE} >/dev/null 2>&1"
+HAS_TABLE = f"nft list table inet {TABLE} >/dev/null 2>&1"
+HAS_RULES = f"[ $(nft list table inet {TABLE} 2>/dev/null | grep -cE 'elements =| jump | drop') -ge 6 ]"
+"""Succeeds if the table has its three sets, its two jumps and the rule that drops. A flush can leave an empty table."""
 _DELETE_TABLE = f"nft delete table inet {TABLE}"
 _REMOVAL = "remove the rules that keep the tasks' ports private"
 
@@ -70,13 +72,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         # The service leaves the table behind when it stops, so that a restart opens no port. `reset` deletes it here.
         Command(
             name=f"nftables table {TABLE}",
-            check=":",
-            apply=":",
+            check=HAS_RULES,
+            apply=f"nft -f {RULES}",
             revert=_DELETE_TABLE,
-            revert_if=_HAS_TABLE,
+            revert_if=HAS_TABLE,
             purpose=purpose,
         ),
-        Service(name=SERVICE, ready=_HAS_TABLE),
+        Service(name=SERVICE, ready=HAS_TABLE),
     ]
 
 
@@ -123,7 +125,7 @@ def _build_removal(facts: Facts) -> list[Resource]:
     purpose = Purpose(Topic.ACCESS, _REMOVAL, _REMOVAL, covers_own_files=True)
     return [
         ServiceRemoved(name=SERVICE, manager=facts.init),
-        Command(name=f"no nftables table {TABLE}", check=f"! {_HAS_TABLE}", apply=_DELETE_TABLE, purpose=purpose),
+        Command(name=f"no nftables table {TABLE}", check=f"! {HAS_TABLE}", apply=_DELETE_TABLE, purpose=purpose),
         FileReverted(path=UNIT, purpose=purpose),
         # This file goes last, because it tells the next run that an interrupted removal is unfinished.
         FileReverted(path=RULES, purpose=purpose),
