@@ -15,6 +15,8 @@ import re
 import pytest
 from testinfra.host import Host
 
+from mesosctl.inspection.probes.host_faults import FaultProbe, read_functions
+
 RUNLEVELS = ("2", "3", "4", "5")
 """Multi-user runlevels, in which services start without systemd (Linux Standard Base)."""
 
@@ -68,6 +70,13 @@ def assert_running(host: Host, name: str) -> None:
     else:
         status = host.run("/etc/init.d/%s status", name)
         assert status.rc == 0, status.stdout.strip() or f"its status is {status.rc}"
+
+
+def assert_no_fault(host: Host, host_name: str, probe: FaultProbe) -> None:
+    """Fail if the probe finds its fault on the host. The message says how to repair it."""
+    if words := host.check_output(read_functions() + probe.function).split():
+        problem = probe.describe(host_name, words)
+        raise AssertionError(f"{problem.text}; {problem.fix}")
 
 
 def assert_open_files_limit(host: Host, name: str, minimum: int) -> None:

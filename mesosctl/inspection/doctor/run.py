@@ -27,6 +27,7 @@ from mesosctl.inspection.doctor import (
     largest_volumes,
     lost_agents,
     orphaned_volumes,
+    silent_faults,
     work_causes,
 )
 from mesosctl.inspection.doctor.causes import (
@@ -117,6 +118,12 @@ def examine(run: Run, *, probe: bool) -> Examination:
     if not mismatches:
         causes = lost_agents.explain_lost_hosts(cluster, status, causes)
 
+    # These faults leave an agent able to run a test task, so they are added to the causes only after the probes.
+    silent_causes = [
+        *silent_faults.probe_hosts(run, find_faulty_hosts(causes)),
+        *silent_faults.find_stale_filters(cluster, run.facts),
+    ]
+
     # These questions to Marathon and the master depend on nothing below, so their round trips overlap with the probes.
     orphan_search = run_in_background(partial(orphaned_volumes.find_orphans, cluster, dict(run.facts), status))
     lost_volume_warnings = run_in_background(partial(empty_volumes.find_warnings, cluster, status))
@@ -143,6 +150,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         *unlisted,
         *work_causes.find_expiring_ca(cluster, status),
         *causes,
+        *silent_causes,
     ]
     if not why_proxy_untested:
         causes += proxy_causes.find(run, agent_proxy_settings)
@@ -182,6 +190,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     warnings += lost_volume_warnings.result()
     warnings += find_memory_warnings(status.hosts)
     warnings += proxy_causes.find_warnings(run.facts)
+    warnings += silent_faults.find_warnings(cluster, run.facts)
     warnings += docker_restarts.find_warnings(run.facts, status.troubled_apps)
     if why_proxy_untested:
         fix = "set that variable or create that file, and run doctor again"

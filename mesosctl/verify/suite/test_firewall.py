@@ -12,12 +12,14 @@ from collections.abc import Callable
 import pytest
 from testinfra.host import Host
 
+from mesosctl.inspection.probes.host_faults import TASK_PORT_RULES
 from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.peer_ports import list_peer_ports_to_probe
 from mesosctl.verify.rounds import map_in_same_rounds
+from mesosctl.verify.services import assert_no_fault
 from mesosctl.verify.suite.test_zookeeper import query_all_modes
 
 TITLE = "Firewall"
@@ -73,6 +75,12 @@ def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
     except TransportError as error:
         return error.cause in ("unreachable", "timeout")
     return False
+
+
+@check(Role.AGENT, when=lambda cluster: is_firewall_managed(cluster) and bool(cluster.task_ports.private))
+def test_task_port_rules_are_loaded(host: Host, node: Node) -> None:
+    """If the agent filters its task ports, the rules are loaded"""
+    assert_no_fault(host, node.name, TASK_PORT_RULES)
 
 
 @check(when=is_firewall_managed)

@@ -50,6 +50,7 @@ FEATURES = {
         "cluster/test_entries",
         "cluster/test_readers",
         "cluster/test_firewall",
+        "cluster/test_port_filter",
         "cluster/test_networks",
         "cluster/test_host_network",
         "cluster/test_proxy_interception",

@@ -1,0 +1,63 @@
+"""Finds faults that leave every service looking alive: restart loops, and packet rules that have vanished.
+
+`doctor` and `verify` both run these probes, whose shell functions are in `host_faults.sh`.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import NamedTuple
+
+from mesosctl.engine.failure_causes import KEEPS_EXITING
+from mesosctl.engine.scripts import render_script
+from mesosctl.problems import Problem
+from mesosctl.resources.program import STATE_DIR, without_comments
+from mesosctl.tasks.firewall import task_port_filter
+
+
+class FaultProbe(NamedTuple):
+    function: str
+    """The shell function. It prints nothing unless the host has the fault."""
+    describe: Callable[[str, list[str]], Problem]
+    """Returns the problem, given the host's name and the words that the function has printed."""
+
+
+@functools.cache
+def read_functions() -> str:
+    """Return the shell code that defines the functions of all probes."""
+    variables = {
+        "state_dir": STATE_DIR,
+        "task_port_unit": task_port_filter.UNIT,
+        "has_task_port_rules": task_port_filter.HAS_RULES,
+    }
+    return without_comments(render_script("inspection/probes/host_faults.sh", variables))
+
+
+def _describe_loop(host: str, units: list[str]) -> Problem:
+    fix = (
+        f"`mesosctl bootstrap --limit {host}` repairs its unit and its files; if it still exits, "
+        f"`mesosctl exec --limit {host} 'journalctl -n 30 -u {units[0]}'` shows why"
+    )
+    text = f"systemd restarts {', '.join(units)} again and again"
+    return Problem(KEEPS_EXITING, (host,), text, fix, title="service keeps exiting")
+
+
+def _describe_lost_task_port_rules(host: str, _: list[str]) -> Problem:
+    text = f"the nftables table {task_port_filter.TABLE} is missing or emptied, so the task ports are not private"
+    fix = f"`mesosctl bootstrap --limit {host}` loads it again"
+    return Problem("task-port-rules", (host,), text, fix, title="the port filter has lost its rules")
+
+
+def _describe_lost_docker_rules(host: str, chains: list[str]) -> Problem:
+    text = f"Docker's rules in {', '.join(chains)} are gone, which containers need for outgoing connections and ports"
+    fix = (
+        f"`mesosctl exec --limit {host} 'systemctl restart docker'` creates them again. If `docker info` shows that "
+        "live-restore is off, that stops all containers, so drain the agent first"
+    )
+    return Problem("docker-rules", (host,), text, fix, title="Docker has lost its packet rules")
+
+
+RESTART_LOOPS = FaultProbe("list_looping_units", _describe_loop)
+TASK_PORT_RULES = FaultProbe("find_lost_task_port_rules", _describe_lost_task_port_rules)
+DOCKER_RULES = FaultProbe("list_lost_docker_rules", _describe_lost_docker_rules)
