@@ -7,7 +7,11 @@ block() {
 	_block_range="\\|^$4\$|,\\|^$5\$|"
 
 	read_block "$1" "$4"
-	if is_same_text "$_block_present" "$_block_wanted" && [ -z "$_block_open_mode" ]; then say_unchanged "$1" send_old_block "$2"; return; fi
+	if is_same_text "$_block_present" "$_block_wanted" && [ -z "$_block_open_mode" ]; then
+		forget_removed_block "$1"
+		say_unchanged "$1" send_old_block "$2"
+		return
+	fi
 
 	announce_block "$1"
 	notify "$1" "$_block_readers"
@@ -26,9 +30,24 @@ block() {
 	[ -z "$_block_wanted" ] || printf '%s\n' "$_block_wanted" >>"$t" || unwritten "$1" "$_at"
 
 	commit_block "$1"
-	if [ -z "$_block_wanted" ] && [ -f "$2" ] && ! grep -q ' BEGIN mesosctl ' "$2"; then leave_to_site "$1" "$2"; fi
+	forget_removed_block "$1"
 	tmps=
 	say "$1" changed "$_why"
+}
+
+# forget_removed_block INDEX [UID:GID]: a file that outlives our last block is the site's. A record of it would keep `reset`
+# from deleting the state folder.
+forget_removed_block() {
+	if is_dry_run; then
+		return
+	fi
+	[ -z "$_block_wanted" ] || return 0
+	case $manifest in *" $_block_path"*) ;; *) return 0 ;; esac
+	[ "$(as_owner "${2:-0:0}" grep -sc ' BEGIN mesosctl ' "$_block_path")" = 0 ] || return 0
+
+	_block_former_mode=${manifest#*"mode $_block_path "}
+	forget "$1" "mode $_block_path ${_block_former_mode%%"$nl"*}"
+	if ! recorded "original $_block_path"; then leave_to_site "$1" "$_block_path"; fi
 }
 
 # read_block INDEX BEGIN: sets _block_present, and _block_open_mode to the file's mode if that is too open for the block.
@@ -47,17 +66,18 @@ read_block() {
 	"" | *"$nl$_block_end") ;;
 	*) fail "$1" "$_block_path has the line '$2' but not the line '$_block_end' that ends it; add or remove it by hand" ;;
 	esac
-	ignore_site_lines
+	ignore_site_lines "$1"
 }
 
-# ignore_site_lines: removes the lines that the site has put into the block from _block_present. They are no difference.
+# ignore_site_lines INDEX: removes the lines that the site has put into the block from _block_present. They are no difference.
 ignore_site_lines() {
 	[ -n "$_block_present" ] && find_own_lines "$_block_path" || return 0
 	if is_same_text "$_block_present" "$_block_wanted"; then
 		# This spares the next comparison its checksum.
 		_block_wanted=$_block_present
 	else
-		_block_present=$(printf '%s\n' "$_block_present" | select_lines own "$_block_begin" "$_block_end")
+		_block_present=$(printf '%s\n' "$_block_present" | select_lines own "$_block_begin" "$_block_end") ||
+			fail "$1" "cannot read $_block_path with awk"
 	fi
 }
 

@@ -25,7 +25,7 @@ put_file() {
 	temporary "$_file_path"
 	_at=$_file_path
 
-	if has_content "$_file_sum" "$_file_path" || has_own_content "$_file_sum" "$_file_path"; then
+	if has_content "$_file_sum" "$_file_path" || has_own_content "$1" "$_file_sum" "$_file_path"; then
 		# An interrupted run may have left its temporary file.
 		if [ -e "$t" ] && writes "$1"; then rm -f "$t"; fi
 		put_permissions "$1" "$_file_mode" "$_file_owner" "$_file_path" "$_file_readers"
@@ -68,10 +68,10 @@ has_content() {
 	case "$nl$sums$nl" in *"$nl$1  $2$nl"*) return 0 ;; *) return 1 ;; esac
 }
 
-# has_own_content SUM PATH: whether the file has that SHA-256 without the site's lines. See `read_site_lines`.
+# has_own_content INDEX SUM PATH: whether the file has that SHA-256 without the site's lines. See `read_site_lines`.
 has_own_content() {
-	read_site_lines "$2"
-	[ -n "$_site_lines" ] && [ "$(select_lines own <"$2" | sha256sum)" = "$1  -" ]
+	read_site_lines "$1" "$3"
+	[ -n "$_site_lines" ] && [ "$(select_lines own <"$3" | sha256sum)" = "$2  -" ]
 }
 
 # put_permissions INDEX MODE OWNER PATH NOTIFY: for a file whose content is right.
@@ -127,7 +127,7 @@ flush() {
 # into a shared file stays.
 restore() {
 	_site_lines= _is_site_file=
-	if recorded "created $2" || recorded "original $2"; then read_site_lines "$2"; fi
+	if recorded "created $2" || recorded "original $2"; then read_site_lines "$1" "$2"; fi
 	announce_restoration "$1" "$2" || return 0
 
 	old "$1" "$2"

@@ -29,10 +29,14 @@ home_block() {
 	"" | *"$nl$8") ;;
 	*) home_give_up "$2 has the line '$7' but not the line '$8' that ends it; add or remove it by hand"; return ;;
 	esac
-	ignore_site_lines
+	ignore_site_lines "$1"
 
 	if [ -n "$9" ] && is_private "$6" && ! is_private "${_home_mode:-600}"; then _block_open_mode=$_home_mode; fi
-	if is_same_text "$_block_present" "$_block_wanted" && [ -z "$_block_open_mode" ]; then home_keep "$9"; return; fi
+	if is_same_text "$_block_present" "$_block_wanted" && [ -z "$_block_open_mode" ]; then
+		forget_removed_block "$1" "$3"
+		home_keep "$9"
+		return
+	fi
 
 	home_check_writable || return 0
 	announce_block "$1"
@@ -66,7 +70,7 @@ home_change_block() {
 		home_delete || return
 	else
 		home_write "$_home_new" "${_block_former_mode:-$_home_mode}" || return
-		case $_home_new in *" BEGIN mesosctl "*) ;; *) leave_to_site "$1" "$2" ;; esac
+		forget_removed_block "$1" "$_home_ids"
 	fi
 	forget "$1" "unended $2"
 	forget "$1" "mode $2 $_block_former_mode"
@@ -272,7 +276,10 @@ home_write() {
 
 # home_delete: deletes a file that was created here, and then the folders that were created for it.
 home_delete() {
-	_out=$(as_owner "$_home_ids" rm -f -- "$_home_path" 2>&1) || { home_abort "cannot remove $_home_path: $_out"; return; }
+	# If the account has moved the file behind a link, the target has our content, which may be a password.
+	_out=$(as_owner "$_home_ids" sh -c '
+		if [ -L "$0" ] && [ -f "$0" ]; then rm -f -- "$(readlink -m -- "$0")" || exit; fi
+		rm -f -- "$0"' "$_home_path" 2>&1) || { home_abort "cannot remove $_home_path: $_out"; return; }
 	forget "$_home_index" "created $_home_path"
 	if [ -n "$_home_folder" ]; then home_ascend; else ascend "$_home_index" "$_home_path"; fi
 }

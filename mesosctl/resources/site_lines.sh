@@ -58,18 +58,18 @@ select_lines() {
 		}'
 }
 
-# read_site_lines PATH: for a file that we write as a whole. Sets _site_lines to what the site has added to it, or
+# read_site_lines INDEX PATH: for a file that we write as a whole. Sets _site_lines to what the site has added to it, or
 # _is_site_file if the site has written all of it.
 read_site_lines() {
 	_site_lines= _is_site_file=
-	[ -f "$1" ] && [ -s "$1" ] && find_own_lines "$1" || return 0
+	[ -f "$2" ] && [ -s "$2" ] && find_own_lines "$2" || return 0
 
-	case $1 in
+	case $2 in
 	*mesosctl*) ;;
-	/etc/ld.so.conf.d/*) recorded "created $1" || recorded "original $1" || _is_site_file=1 ;;
-	*) grep -q 'Written by mesosctl' "$1" || _is_site_file=1 ;;
+	/etc/ld.so.conf.d/*) recorded "created $2" || recorded "original $2" || _is_site_file=1 ;;
+	*) grep -q 'Written by mesosctl' "$2" || _is_site_file=1 ;;
 	esac
-	[ -n "$_is_site_file" ] || _site_lines=$(select_lines site <"$1") || _is_site_file=1
+	[ -n "$_is_site_file" ] || _site_lines=$(select_lines site <"$2") || fail "$1" "cannot read $2 with awk"
 }
 
 # leave_to_site INDEX PATH: forgets that we have created or replaced a file. Its folders are no longer ours either.
