@@ -14,6 +14,7 @@ from mesosctl.inspection.proxy.proxy_leftovers import find_leftovers
 from mesosctl.model import Cluster, Host
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.proxy import maven
 from mesosctl.tasks.proxy.tool import find_assignments
 from mesosctl.tasks.proxy_overrides import bypass_lists, edits, syntax
 from mesosctl.tasks.proxy_overrides.kinds import KINDS
@@ -87,11 +88,15 @@ def find_lost_entries(cluster: Cluster, host: Host, facts: Facts) -> dict[str, l
         if file.path in _OVERRIDDEN_PATHS or any(kind in _OVERRIDDEN_KINDS for kind in file.kinds):
             texts[file.path] = edits.read_original_text(file)
 
-    lost = {}
+    older_lists = maven.list_older_exceptions(cluster, facts)
     for path, text in texts.items():
         active_text = re.sub(r"(?im)^\s*[#;].*|\$\{?no_proxy\}?,?", "", text)
         values = [value for subject, value in find_assignments(path, active_text) if subject == syntax.BYPASS_LIST]
-        entries = dict.fromkeys(map(_convert_entry, bypass_lists.split_entries(",".join(values))))
+        older_lists[path] = bypass_lists.split_entries(",".join(values))
+
+    lost = {}
+    for path, older_entries in older_lists.items():
+        entries = dict.fromkeys(map(_convert_entry, older_entries))
         if uncovered := [entry for entry in entries if entry and not _is_covered(cluster, entry)]:
             lost[path] = uncovered
     return lost

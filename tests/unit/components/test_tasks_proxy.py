@@ -20,6 +20,7 @@ from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection.proxy import proxy_present
+from mesosctl.inspection.proxy.proxy_exceptions import find_lost_entries
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Clusterd, MesosPackages
@@ -301,14 +302,14 @@ def test_maven_merge_keeps_what_is_foreign(existing: str) -> None:
 
 @pytest.mark.parametrize("active", ["", "<active>true</active>", "<active>\n true </active>"])
 def test_an_older_proxy_of_maven_is_deactivated_and_its_exceptions_are_listed(active: str) -> None:
-    path, exceptions = "/root/.m2/settings.xml", "<nonProxyHosts>*.corp|10.1.*|repo</nonProxyHosts>"
+    path, exceptions = "/root/.m2/settings.xml", "<nonProxyHosts>*.corp|198.51.*|repo</nonProxyHosts>"
     existing = f"<settings><proxies><proxy><id>old</id>{active}{exceptions}</proxy></proxies></settings>"
     facts = replace(make_typical_facts("debian"), files={path: existing})
     merged = content(resources(cluster(), facts), f"file {path}")
 
     assert [proxy["id"] for proxy in maven_settings.active_proxies(merged)["http"]] == ["mesosctl-http"]
     assert maven_settings.unmerge(merged) == existing
-    assert maven.list_older_exceptions(cluster(), facts) == {path: ["*.corp", "10.1.0.0/16", "repo"]}
+    assert find_lost_entries(cluster(), cluster().hosts[0], facts) == {path: [".corp", "198.51.0.0/16", "repo"]}
 
 
 @pytest.mark.parametrize("existing", ["<settings>", "not xml", "<project></project>", "<settings>\udce9</settings>"])
