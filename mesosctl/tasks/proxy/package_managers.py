@@ -155,7 +155,7 @@ TOOL = ProxyTool(
     switch="packages",
     title="the package manager",
     resources=resources,
-    files_exposing_credentials="dnf.conf (RHEL family)",
+    files_exposing_credentials="dnf.conf or yum.conf (RHEL family)",
     readers=(
         SettingsReader(
             name="apt",

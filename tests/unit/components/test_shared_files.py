@@ -1,6 +1,7 @@
 """The table of shared files is complete, its keys work, and the manual shows it."""
 
 import re
+import subprocess
 from dataclasses import replace
 from fnmatch import fnmatch
 from functools import reduce
@@ -16,9 +17,11 @@ from mesosctl.model.distribution import Bundle
 from mesosctl.model.shared_files import DAEMON_JSON, SHARED_FILES, advise_on_shared_files
 from mesosctl.operations.upgrade.steps import upgrade_steps
 from mesosctl.resources.file_command import FileCommand
+from mesosctl.resources.program import read_script
 from mesosctl.resources.types import Block, File, FileReverted, Link, SettingLine
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
+from mesosctl.tasks.proxy.tools import TOOLS
 from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.components.made_up import KEYS, facts_of
 
@@ -47,13 +50,14 @@ hosts:
   h1: {address: 192.0.2.1, roles: [zookeeper, master, marathon, agent, ingress, monitoring]}
   h2: {address: 192.0.2.2, roles: [agent], ssh: {port: 2222}}
 docker: {source: docker}
-proxy: {http: "http://192.0.2.9:3128", https: "http://192.0.2.9:3128", tools: {containers: true}}
+proxy: {http: "http://192.0.2.9:3128", https: "http://192.0.2.9:3128"}
 """
 
 
 def read_inventory(*lines):
-    """Read the inventory `EVERYTHING`, changed by lines of the form `dotted.key: value`."""
+    """Read the inventory `EVERYTHING` with all proxy tools, changed by lines of the form `dotted.key: value`."""
     document = yaml.safe_load(EVERYTHING)
+    document["proxy"]["tools"] = {tool.switch: True for tool in TOOLS}
     for line in lines:
         [(key, value)] = yaml.safe_load(line).items()
         *sections, name = key.split(".")
@@ -118,6 +122,33 @@ def test_each_key_stops_the_writes_to_its_files(written_paths):
     assert [path for path in list_written_paths(resources) if matches(path, listed)] == []
     # An unmanaged file is not restored or removed either.
     assert [item.id for item in resources if isinstance(item, FileReverted | Block) and item.path in unmanaged] == []
+
+
+@pytest.fixture
+def cluster_with_password(monkeypatch):
+    monkeypatch.setenv("PROXY_PASSWORD", "open-sesame")
+    return read_cluster("proxy.username: anna", "proxy.password: env:PROXY_PASSWORD")
+
+
+def test_each_tool_declares_the_files_that_show_the_password_to_every_user(cluster_with_password):
+    cluster, exposed = cluster_with_password, {}
+    for tool in TOOLS:
+        for item in (item for facts in HOSTS for item in tool.resources(cluster, cluster.hosts[0], facts)):
+            if isinstance(item, File | Block) and "open-sesame" in item.content and int(item.mode, 8) & 0o004:
+                exposed[item.path] = tool.files_exposing_credentials
+
+    assert "/etc/gitconfig" in exposed
+    assert {path: declared for path, declared in exposed.items() if Path(path).name not in declared} == {}
+
+
+def test_the_hosts_recognize_every_line_that_mesosctl_writes(cluster_with_password):
+    """Any other line would pass for the site's, and would never be removed."""
+    script = read_script("resources/site_lines.sh") + 'if find_own_lines "$0"; then select_lines own; else cat; fi'
+    clusters = (cluster_with_password, read_cluster("proxy.tools.profile: false"))
+    files = [item for cluster in clusters for item in list_resources(cluster) if isinstance(item, File | Block)]
+
+    for path, content in {(file.path, file.content) for file in files if not matches(file.path, OWN_FILES)}:
+        assert subprocess.check_output(["sh", "-c", script, path], input=content, text=True) == content, path
 
 
 def test_an_unmanaged_daemon_json_keeps_the_mirrors_and_the_setting_that_mesosctl_has_added():
