@@ -1,0 +1,106 @@
+"""What the site writes into a shared file survives every sequence of commands, whenever it was written.
+
+The files come from `SHARED_FILES` and the proxy's `TOOLS`. To add a case, add a format to `site_edits/formats.py`, or
+an edit to `site_edits/administrator.py`.
+"""
+
+import os
+from random import Random
+
+import pytest
+
+from mesosctl.resources.program import APPLY, PLAN, Mode
+from mesosctl.resources.types import FileReverted
+from tests.helpers.tiers.needs import HOSTS
+from tests.integration.site_edits.administrator import Administrator
+from tests.integration.site_edits.chroot_host import (
+    PASSWORD,
+    PATTERNS,
+    SYSTEMS,
+    ChrootHost,
+    find_pattern,
+    list_shared_paths,
+)
+
+pytestmark = pytest.mark.needs(HOSTS, "git")
+
+COMMANDS = ("bootstrap", "proxy set", "proxy unset", "reset")
+SEEDS = range(100 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else len(SYSTEMS))
+WITHOUT_SETTINGS = (".crt", "/mesosctl-shutdown.sh")
+"""Certificates and a program. Only their folders are shared."""
+
+
+def list_edited_paths(host):
+    resources = [item for item in host.plan("bootstrap") if not isinstance(item, FileReverted)]
+    paths = {path for item in resources for path in list_shared_paths(item)}
+    return sorted(path for path in paths if not path.endswith(WITHOUT_SETTINGS))
+
+
+def find_remains(host, command):
+    """Yield a text for each file in which the command should have left nothing of mesosctl's."""
+    words = {"proxy unset": [PASSWORD], "reset": [PASSWORD, "BEGIN mesosctl", "by mesosctl", "192.0.2."]}
+    files = [file for name in ("etc", "root", "home") for file in host.locate(name).rglob("*") if file.is_file()]
+    for file in files:
+        if found := [word for word in words.get(command, []) if word in file.read_text()]:
+            yield f"/{file.relative_to(host.root)} still has {found}"
+
+    if command == "reset":
+        # Any line keeps the state folder on the host. Folders are left to the stages that this test does not run.
+        for line in host.locate("/var/lib/mesosctl/manifest").read_text().splitlines():
+            if not host.locate(line.split()[1]).is_dir():
+                yield f"the manifest still has: {line}"
+
+
+def find_faults(root, seed):
+    """Run the sequence of a seed, and yield a text for each broken promise."""
+    random = Random(seed)
+    host = ChrootHost(root, list(SYSTEMS)[seed % len(SYSTEMS)])
+    administrator = Administrator(host, list_edited_paths(host), random)
+
+    commands = ["bootstrap", *random.choices(COMMANDS, k=3), "reset"]
+    for count, command in enumerate(commands, start=1):
+        administrator.edit_files()
+        host.version += random.random() < 0.7
+        host.run(command)
+
+        faults = [*administrator.find_losses(command), *find_remains(host, command)]
+        if command != "reset":
+            faults += [f"{result.resource} would change again" for result in host.apply(host.plan(command), PLAN)]
+        yield from (f"after {', '.join(commands[:count])}: {fault}" for fault in faults)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_settings_of_the_site_survive(tmp_path, seed):
+    assert list(find_faults(tmp_path, seed)) == []
+
+
+def test_the_sequences_edit_every_shared_file(tmp_path):
+    edited = {find_pattern(path) for name in SYSTEMS for path in list_edited_paths(ChrootHost(tmp_path / name, name))}
+    assert edited == {pattern for pattern in PATTERNS if not pattern.endswith(WITHOUT_SETTINGS)}
+
+
+def test_added_settings_are_no_reason_to_change_or_restart_anything(tmp_path):
+    host = ChrootHost(tmp_path, "debian")
+    paths = list_edited_paths(host)
+    administrator = Administrator(host, paths, Random(0))
+    host.run("bootstrap")
+
+    for path in paths:
+        # A proxy of the site's for Maven is deactivated, and daemon.json gets our layout.
+        if not path.endswith((".xml", ".json")):
+            administrator.add_setting(path)
+    assert host.apply(host.plan("bootstrap"), PLAN) == []
+
+
+@pytest.mark.parametrize("path", ["/root/.m2/settings.xml", "/home/deploy/.m2/settings.xml"])
+def test_an_edit_between_the_plan_and_its_confirmation_survives(tmp_path, path):
+    host = ChrootHost(tmp_path, "debian")
+    host.run("proxy set")
+    planned = [item for item in host.plan("proxy set") if path in item.id]
+    edited = host.locate(path).read_text().replace("</settings>", "<offline/></settings>")
+    host.write(path, edited)
+
+    for mode in (APPLY, Mode(write=True, revert=True)):
+        [result] = host.apply(planned, mode)
+        assert result.message == f"{path} has changed since this run began; run it again"
+        assert host.locate(path).read_text() == edited
