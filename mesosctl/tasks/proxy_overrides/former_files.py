@@ -52,7 +52,11 @@ def surround_with_copy(ours: File | FileReverted, facts: Facts) -> list[Resource
     delete = _build_command(former, ours, "remove", "", check="is_copy_deleted", apply="delete_copy")
     applied = [*before, ours] if isinstance(ours, File) else [merge, ours, delete]
     # `reset` goes through the list backwards.
-    return [_defer_to_reset(delete), *applied, _defer_to_reset(merge)]
+    return [
+        _defer_to_reset(delete, f"copy {former.copy_path}"),
+        *applied,
+        _defer_to_reset(merge, f"move of your settings to {former.copy_path}"),
+    ]
 
 
 def list_new_profiles(facts: Facts) -> list[CandidateFile]:
@@ -144,10 +148,9 @@ def _build_command(former: FormerFile, ours: Resource, action: str, text: str, *
     )
 
 
-def _defer_to_reset(command: Command) -> Command:
+def _defer_to_reset(command: Command, name: str) -> Command:
     """Return a command that does nothing when it is applied, and the work of `command` when it is reverted."""
     is_due = f"! (\n{command.check}\n)"
-    name = f"{command.name} at a reset"
     return replace(command, name=name, check="[ 1 ]", apply=":", revert=command.apply, revert_if=is_due)
 
 
