@@ -73,6 +73,11 @@ class ReportView(ClusterView[P, R]):
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=self.diff or dry_run)
 
+    def show_notes(self, plan: P, *, dry_run: bool) -> None:
+        """Print the hosts' notes on a plan that is about to be confirmed. A dry run has them in its summary."""
+        if plan.pending and plan.report and not dry_run:
+            summary.show_notes(plan.report, verbose=self.session.options.verbose)
+
     def show_result(self, plan: P, outcome: R | None) -> None:
         if self.diff and outcome:
             self.show_changes(Plan(steps=plan.steps, report=outcome.report), diffs=True)

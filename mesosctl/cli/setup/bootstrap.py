@@ -23,7 +23,7 @@ from mesosctl.cli.common import (
     run_options_with_stages,
 )
 from mesosctl.cli.host_trust import trust_new_hosts
-from mesosctl.cli.output import summary, versions
+from mesosctl.cli.output import versions
 from mesosctl.cli.output.achievements import describe_installed_cluster
 from mesosctl.cli.output.tasks_and_volumes import format_deleted_volumes, format_killed_tasks
 from mesosctl.cli.questions import require_operator
@@ -134,9 +134,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
             super().show_plan(plan, dry_run=dry_run)
         _show_versions(self.cluster, plan)
 
-        will_ask = plan.pending and not (dry_run or self.yes)
-        if will_ask and plan.report:
-            summary.show_notes(plan.report, verbose=self.session.options.verbose)
+        if not self.yes:
+            self.show_notes(plan, dry_run=dry_run)
 
         # The plan warns that an unsecured cluster lets others run commands as root. The warning is printed
         # last, so that it appears directly above the request for confirmation.
@@ -271,6 +270,7 @@ class ResetView(ReportView[ResetPlan, Outcome]):
 
     def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
+        self.show_notes(plan, dry_run=dry_run)
 
         lines = list(format_killed_tasks(task for agent in plan.holdings for task in agent.tasks))
         if self.deletes_data:

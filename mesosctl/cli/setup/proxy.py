@@ -168,6 +168,10 @@ class ProxyView(ReportView[Plan, Outcome]):
     # to change.
     needs_operator = False
 
+    def show_plan(self, plan: Plan, *, dry_run: bool) -> None:
+        super().show_plan(plan, dry_run=dry_run)
+        self.show_notes(plan, dry_run=dry_run)
+
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
         report = get_final_report(plan, outcome)
         if not (report and report.failures):

@@ -163,3 +163,14 @@ def test_an_older_no_proxy_is_adopted_only_if_the_operator_agrees(cli, hosts, op
     assert ("wiki" in FILE.read_text()) == is_asked
     if code == 0:
         assert ("wiki" in hosts["a1"].resources["file /etc/profile.d/proxy.sh"].content) == is_asked
+
+
+@pytest.mark.parametrize("command", ["bootstrap", "proxy set", "proxy unset"])
+def test_the_hosts_notes_are_shown_before_the_question(cli, operator, monkeypatch, command):
+    FILE.write_text(INVENTORY + LONG)
+    monkeypatch.setenv("PROXY_PASSWORD", PASSWORD)
+    events = []
+    monkeypatch.setattr("mesosctl.cli.output.summary.show_notes", lambda *_, **__: events.append("notes"))
+    monkeypatch.setattr("mesosctl.cli.questions.confirm", lambda *_: events.append("question"))
+    cli(command)
+    assert events == ["notes", "question"]
