@@ -26,9 +26,9 @@ from mesosctl.model.host import RECORD_KEEPER_ROLES
 from mesosctl.model.record import read_cached
 from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import proxy_gate, record
+from mesosctl.operations import port_filters, proxy_gate, record
 from mesosctl.operations.dependents.listing import may_run
-from mesosctl.operations.parts import package_removals, port_filters
+from mesosctl.operations.parts import package_removals
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy

@@ -29,10 +29,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.record import Member, Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.operations import record, runner
+from mesosctl.operations import port_filters, record, runner
 from mesosctl.operations.context import CONTROL_MACHINE, ClusterReader
 from mesosctl.operations.events import Events
-from mesosctl.operations.parts import port_filters
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.setup.bootstrap import Bootstrap, describe_exposure
 from mesosctl.operations.upgrade import implicit

@@ -15,6 +15,7 @@ read first.
     gate.py           runs the safety checks of those steps; `refusals.py` turns their problems into an error
     preparation.py    adds the keys, secrets and software that the steps need
     record.py         stores the cluster record on the hosts of ZooKeeper and the masters
+    port_filters.py   updates the addresses in the port filters of hosts that a run leaves out
 
 The runner's other checks are in `preconditions.py`, `membership.py`, `proxy_gate.py` and `dependents/`.
 `tests/helpers/toolkit/fake_hosts.py` runs operations without SSH.

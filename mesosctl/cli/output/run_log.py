@@ -23,9 +23,8 @@ from mesosctl.cli.output.phrases import describe_change, format_on_hosts, format
 from mesosctl.cli.screen import echo, wrap_message
 from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, StageNumbers, Status
-from mesosctl.operations import record
+from mesosctl.operations import port_filters, record
 from mesosctl.operations.bundles.stages import IMAGES, PARTS
-from mesosctl.operations.parts import port_filters
 from mesosctl.support.text import plural
 from mesosctl.tasks import STAGES, Stage
 

@@ -26,6 +26,7 @@ from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind
 from mesosctl.model.host import SERVER_ROLES
+from mesosctl.operations import port_filters
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.recovery_steps import (
     STAGES_BEFORE_MARATHON,
@@ -36,7 +37,7 @@ from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.hosts import remove
-from mesosctl.operations.parts import port_filters, services
+from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.refusals import SafetyRefusal, refuse

@@ -16,12 +16,12 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.status import disasters
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Status
-from mesosctl.operations import hooks, workflow
+from mesosctl.operations import hooks, port_filters, workflow
 from mesosctl.operations.access import agent_logins, operator_key
 from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Plan, add_dry_run, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
-from mesosctl.operations.parts import key_files, port_filters
+from mesosctl.operations.parts import key_files
 from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import require_intact_data
 from mesosctl.operations.refusals import refuse

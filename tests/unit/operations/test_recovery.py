@@ -15,6 +15,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.volumes import AgentReport
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import make_typical_facts
+from mesosctl.facts.firewall import UFW, FirewallFacts, FirewallRule
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory
@@ -350,6 +351,14 @@ def test_the_lost_quorum_is_named_with_its_command(mesosctl, hosts, survivors):
     assert f"mesosctl {RECOVER}" in mesosctl("start-cluster", 4).err
     hosts["m3"].is_up = True
     assert diagnosis(hosts) == ()
+
+
+def test_the_filters_forget_the_lost_hosts(mesosctl, hosts, survivors):
+    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "firewall: managed\n")
+    firewall = FirewallFacts(ufw=True, added=(FirewallRule(UFW, "-", "22", "10.0.0.3"),))
+    hosts["a1"].facts = replace(hosts["a1"].facts, firewall=firewall)
+    mesosctl(f"{RECOVER} -y")
+    assert "ufw: close 22 for 10.0.0.3" in hosts["a1"].resources
 
 
 def test_two_survivors_of_five_become_the_cluster(mesosctl, hosts, survivors):
