@@ -45,10 +45,12 @@ class Site:
         monkeypatch.setattr(components, "HostProgram", self.hosts._program)
 
         self.agents = {"a1": "192.0.2.21", "a2": "192.0.2.22"}
+        self.lost = []
         self.write_inventory()
         self.machine.run("bootstrap -y")
 
     def write_inventory(self, more=""):
+        more += f"lost_hosts: {self.lost}\n" if self.lost else ""
         agents = ", ".join(f"{name}={address}" for name, address in self.agents.items())
         self.machine.check_out(f"name: shop\ndefaults: 3\nmasters: [s1={SERVER}]\nagents: [{agents}]\n{more}")
         self.machine.run("hosts trust -y")
@@ -105,7 +107,7 @@ def test_filters_follow_the_members(site, seed):
         if len(site.agents) > 1 and chance.random() < 0.2:
             leaving = max(site.agents)
             site.hosts[leaving].is_up = False
-            del site.agents[leaving]
+            site.lost.append(site.agents.pop(leaving))
             if chance.random() < 0.5:
                 site.agents[f"a{number}"] = f"203.0.113.{number}"
                 site.machine.run(f"replace {leaving} a{number}=203.0.113.{number} --force -y")
