@@ -18,9 +18,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from tests.ports import free_port
-
 from mesosctl.runtime.protocol.recordio import RecordDecoder
+from tests.helpers.ports import free_port
 from tests.integration.marathon import Marathon
 from tests.integration.programs import Programs, Scheduler
 from tests.integration.zookeeper import ZooKeeper

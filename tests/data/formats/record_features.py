@@ -18,7 +18,7 @@ from record import files, save
 from record_toolkit import PASSPHRASE
 
 from mesosctl import lab
-from tests import pebble as pebbles
+from tests.helpers.sites import pebble as pebbles
 
 SECRET = "recorded value"
 WEB = {
