@@ -90,6 +90,8 @@ def diagnose(
     zookeeper_losses = status.disasters or list(_find_emptied_zookeepers(cluster, facts))
     check_errors = [_retitle_refused_login(error, status) for error in _select_check_errors(findings)]
     outdated_secrets = list(_find_outdated_secrets(cluster, facts))
+    incomplete_runtimes = list(_find_incomplete_runtimes(cluster, facts))
+    explained_hosts = _collect_hosts([*zookeeper_losses, *outdated_secrets, *incomplete_runtimes])
     certificate_causes = list(_check_declared_certificates(cluster, now))
 
     # First come the causes that can make services fail.
@@ -98,8 +100,8 @@ def diagnose(
         *check_errors,
         *outdated_secrets,
         *_check_ensemble_members(cluster, facts),
-        *_find_incomplete_runtimes(cluster, facts),
-        *_select_host_problems(status, _collect_hosts([*zookeeper_losses, *outdated_secrets]), check_errors),
+        *incomplete_runtimes,
+        *_select_host_problems(status, explained_hosts, check_errors),
         *certificate_causes,
         *_check_installed_certificates(certificates or {}, _collect_hosts(certificate_causes), now),
         *_check_zookeeper_paths(cluster, facts),

@@ -83,7 +83,9 @@ def compare_runtimes(context: ClusterReader) -> dict[str, RuntimeComparison]:
     """
     from mesosctl.distribution import bundled  # slow to import
 
-    facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
+    # Nothing is packed for new hosts, whose Python may depend on what an offline bundle offers.
+    selected = (host.name for host in context.limit.hosts if host.name in context.facts)
+    facts = {name: context.facts[name] for name in selected if context.facts[name].runtimes}
     cluster = bundled.attach_bundles(context.cluster, facts)
 
     comparisons = {}

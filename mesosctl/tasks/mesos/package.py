@@ -113,7 +113,10 @@ def find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     for path, digest in digests.items():
         if digest == digests.get(current_link) and path.endswith(f"-{digest[:8]}"):
             return posixpath.basename(path).rpartition("-")[0]
-    return ""
+
+    # A damaged runtime may have lost its digest, and an older mesosctl must still not replace it.
+    runtime = find_installed_runtime(cluster, facts)
+    return runtime.version if runtime and runtime.missing_file else ""
 
 
 def installs_own_runtime(cluster: Cluster) -> bool:

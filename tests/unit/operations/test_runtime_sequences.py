@@ -9,16 +9,19 @@
 
 import random
 import shutil
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.doctor import unfinished_upgrade
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.tasks.mesos.package import CURRENT
+from mesosctl.tasks.status import HostStatus
 from mesosctl.verify.managed_files import compare_managed_files
 from tests.conftest import CHANCE
 from tests.unit.cli.command_line import run
@@ -182,6 +185,13 @@ def test_an_interrupted_upgrade_whose_rollback_is_lost_can_be_finalized(team):
     team.run(NEW, "upgrade -y", interrupt_after=4)
     shutil.rmtree(team.hosts.path("h1", f"/opt/mesos/{team.read_runtimes()['h1'].kept}"))
     assert team.run(NEW, "upgrade --finalize -y").returncode == ExitCode.OK
+
+
+@pytest.mark.parametrize(("is_upgrading", "reported"), [(True, [("h2",)]), (False, [])])
+def test_other_libraries_are_a_problem_only_during_an_upgrade(is_upgrading, reported):
+    old = HostStatus(host="h2", version="1.0", release="1.0-a")
+    new = replace(old, host="h1", release="1.0-b", former_version="1.0", former_release="1.0-a", upgrading=is_upgrading)
+    assert [problem.hosts for problem in unfinished_upgrade.find_problems([new, old])] == reported
 
 
 def test_an_older_library_among_newer_ones_must_be_accepted(team):
