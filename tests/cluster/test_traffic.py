@@ -105,11 +105,9 @@ def set_keys(busy, section, **keys):
 
 
 def test_from_the_last_release(busy, measure):
-    # The controllers of 0.7.0 take HAProxy and the DNS server down with them.
-    may_fail = PATHS if LAST_VERSION == "0.7.0" else ()
-    with measure(f"upgrade from {LAST_VERSION}", may_fail=may_fail, release=Release.LAST):
+    with measure(f"upgrade from {LAST_VERSION}", release=Release.LAST):
         busy.upgrade()
-    with measure(f"rollback to {LAST_VERSION}", may_fail=may_fail):
+    with measure(f"rollback to {LAST_VERSION}"):
         busy.roll_back()
     busy.run("plan")
 

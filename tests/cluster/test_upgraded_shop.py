@@ -1,4 +1,4 @@
-"""The shop of the last release goes through an upgrade, a rollback, a second upgrade, a new edition and a restore.
+"""The shop of 0.7.0 goes through an upgrade, a rollback, a second upgrade, a new edition and a restore.
 
 Customers place orders all the while. `pytest -s` shows how long each step took, and which orders failed during it.
 Some may fail, because in 0.7.0 HAProxy and the DNS server stop with their controllers.
@@ -19,7 +19,7 @@ import pytest
 from mesosctl import __version__
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
+from tests.cluster.labs import initialize, released
 from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
 from tests.conftest import temporary_lab
 from tests.helpers.waiting import eventually
@@ -27,6 +27,7 @@ from tests.helpers.waiting import eventually
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
 SERVER = "zookeeper master marathon agent"
+OLD_RELEASE, OLD_VERSION = "ae6eb365", "0.7.0"
 ROLES = {"h1": f"{SERVER} ingress", "h2": SERVER, "h3": SERVER}
 LIST_TRAFFIC_UNITS = "systemctl list-units --plain --no-legend 'mesos-names-*' 'mesos-ingress-*'"
 LIST_CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
@@ -94,7 +95,7 @@ def losing_nothing(step: str, cluster: Cluster, customers: Customers, *, ends_wi
 def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
     monkeypatch.setenv("PASSPHRASE", "correct horse")
     backup = (str(tmp_path / "shop.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
-    previous = released(cluster, LAST_RELEASE, tmp_path)
+    previous = released(cluster, OLD_RELEASE, tmp_path)
     customers = open_shop(previous)
 
     # A backup of a volume stops its app, so it comes before the steps that must keep every task.
@@ -106,12 +107,12 @@ def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
     assert read_rows(customers) == saved_rows >= customers.list_confirmed_orders()
 
     with customers.shopping():
-        with losing_nothing("backup", previous, customers, ends_with_version=LAST_VERSION):
+        with losing_nothing("backup", previous, customers, ends_with_version=OLD_VERSION):
             previous.mesosctl("backup", *backup)
         with losing_nothing("upgrade", cluster, customers, ends_with_version=__version__):
             assert "may briefly interrupt" in cluster.mesosctl("upgrade", "--yes").stdout
             assert len(cluster.sh("h1", LIST_TRAFFIC_UNITS).splitlines()) == 5
-        with losing_nothing("rollback", previous, customers, ends_with_version=LAST_VERSION):
+        with losing_nothing("rollback", previous, customers, ends_with_version=OLD_VERSION):
             rollback = cluster.mesosctl("rollback", "--yes")
             assert "cannot take over HAProxy" in rollback.stdout + rollback.stderr
             assert cluster.sh("h1", LIST_TRAFFIC_UNITS) == ""
