@@ -55,6 +55,7 @@ from mesosctl.resources.types import (
     SettingLine,
 )
 from mesosctl.tasks.common import former_version
+from mesosctl.tasks.packages import balancers
 
 REVERT = Mode(write=True, revert=True)
 NONCE = "f00dcafe"
@@ -849,6 +850,20 @@ def test_a_package_stays_once_the_site_has_enabled_its_service(box: Box, source:
     assert reader.results[0].message == "remove other"
     assert reader.notes == ["ours stays installed, because ours.service has been enabled since mesosctl installed it"]
     assert "package" not in box.sh("cat /var/lib/mesosctl/manifest")
+
+
+@ONE_SHELL
+def test_haproxy_stays_enabled_once_the_site_has_enabled_it(box: Box) -> None:
+    cluster = Cluster(name="c", hosts=(), path=Path("inventory.yaml"), state_dir=Path("state"))
+    host = Host(name="h1", address="h1", roles=frozenset({Role.INGRESS}))
+    haproxy = balancers.resources(cluster, host, make_typical_facts("debian"))
+    box.statuses(haproxy, APPLY)
+    assert box.sh("systemctl is-enabled haproxy || :") == "disabled\n"
+
+    box.sh("touch -d yesterday /var/lib/systemd/deb-systemd-helper-enabled/*/haproxy.service; systemctl enable haproxy")
+    statuses = box.statuses(haproxy, PLAN) + box.statuses(haproxy, APPLY)
+    box.sh("dpkg --purge haproxy")
+    assert statuses == ["ok"] * 4
 
 
 @ONE_SHELL

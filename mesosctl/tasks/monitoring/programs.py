@@ -146,11 +146,12 @@ def install_software(
             names=(software.package,), manager="apt", proxy=list_package_manager_variables(cluster), notify=(service,)
         ),
         # Debian's package comes with a service of its own, and starts that service with default settings, possibly on
-        # our port. So disable that service, unless the operator had installed the package before. The shell function
+        # our port. So disable that service, unless the operator has installed or enabled it. The shell function
         # `recorded` succeeds only if mesosctl has installed the package. `apply` runs if `check` fails.
         Command(
             name=f"{package} disabled in favour of {service}",
-            check=f"! recorded 'package {package}' || ! systemctl is-enabled --quiet {package}",
+            check=f"! recorded 'package {package}' || ! systemctl is-enabled --quiet {package} || "
+            f"find_site_unit apt {package}",
             apply=f"systemctl disable --now {package}",
         ),
     ]

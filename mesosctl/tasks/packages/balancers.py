@@ -92,7 +92,8 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
         # Unmask and disable the units. The timer is included only if the first command has masked it.
         Command(
             name=f"unbound disabled in favour of {NAMES.service}",
-            check=f"! recorded 'package unbound' || ! {{ {_MASKED} || starts_at_boot unbound; }}",
+            check=f"! recorded 'package unbound' || {{ ! {_MASKED} && "
+            f"{{ ! starts_at_boot unbound || find_site_unit {facts.package_manager} unbound; }}; }}",
             apply=f"units={sh(_PACKAGE_UNITS)}; "
             f'[ ! -L /run/systemd/system/{_TIMER} ] || units="$units {_TIMER}"; '
             "systemctl unmask --runtime $units && "
@@ -109,10 +110,11 @@ def _install_haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> 
             names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
         ),
         # Debian starts a service when it installs the service's package, so the service is stopped and disabled again.
-        # A HAProxy that mesosctl has not installed is left running.
+        # A HAProxy that the site has installed or enabled is left running.
         Command(
             name=f"haproxy disabled in favour of {INGRESS.service}",
-            check="! recorded 'package haproxy' || ! starts_at_boot haproxy",
+            check="! recorded 'package haproxy' || ! starts_at_boot haproxy || "
+            f"find_site_unit {facts.package_manager} haproxy",
             apply="systemctl disable --now haproxy",
         ),
     ]
