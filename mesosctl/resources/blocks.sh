@@ -60,8 +60,15 @@ read_block() {
 		if is_private "$_block_open_mode"; then _block_open_mode=; fi
 	fi
 
+	# `git config --remove-section` can delete a block's first line. Nothing then shows where our settings begin.
+	_block_present=$(sed -n -e "$_block_range{p;d;}" -e "\\|^$_block_end\$|p" "$_block_path")
+	case $nl$_block_present in "$nl$_block_end" | "$nl$_block_end$nl"* | *"$_block_end$nl$_block_end"*)
+		say "$1" note "$_block_path has a line '$_block_end' without its '$2'; delete it, and mesosctl's old settings above it"
+		_block_present=$(sed -n "${_block_range}p" "$_block_path")
+		;;
+	esac
+
 	# Without its last line, the block would seem to reach to the end of the file, and other people's lines would be lost.
-	_block_present=$(sed -n "${_block_range}p" "$_block_path")
 	case "$_block_present" in
 	"" | *"$nl$_block_end") ;;
 	*) fail "$1" "$_block_path has the line '$2' but not the line '$_block_end' that ends it; add or remove it by hand" ;;

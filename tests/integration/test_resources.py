@@ -643,6 +643,16 @@ def test_packages(box: Box) -> None:
     assert "Unable to locate package" in reader.failed.message
 
 
+def test_a_block_that_has_lost_its_first_line_is_reported(box: Box) -> None:
+    block = next(resource for resource in example() if isinstance(resource, Block))
+    assert box.run([block], APPLY).notes == box.run([block], PLAN).notes == []
+
+    box.sh(f"sed -i /BEGIN/d {block.path}")
+    for mode in (APPLY, REVERT):
+        [note] = box.run([block], mode).notes
+        assert "mesosctl's old settings above it" in note
+
+
 ONE_SHELL = pytest.mark.parametrize("box", ["dash"], indirect=True)
 """For what is the package manager's work."""
 OWN_SOURCE = """
