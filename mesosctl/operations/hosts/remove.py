@@ -25,7 +25,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.private_files import lock_state_folder
 from mesosctl.model.report import Report
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import workflow
+from mesosctl.operations import port_filters, workflow
 from mesosctl.operations.access.operator_key import find_locked_out_hosts
 from mesosctl.operations.agents.drain import TIMEOUT, move_tasks, open_drain
 from mesosctl.operations.agents.workloads_at_risk import list_holdings_at_risk
@@ -394,11 +394,18 @@ def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume
         )
 
 
+def apply_inventory(context: ClusterWriter, *, release_locks: bool = False) -> None:
+    """Configure all hosts that answer. Raises MesosctlError afterwards if one is left with its old settings."""
+    report = context.apply_steps(workflow.build_bootstrap_steps(context.limit), release_locks=release_locks)
+    if any(facts.firewall.task_port_rules or facts.firewall.added for facts in context.facts.values()):
+        missed = {name: failure for name, failure in report.failures.items() if name in context.unreachable}
+        port_filters.warn_of_missed_hosts(missed, context)
+    raise_if_failed(report, RETRY_ADVICE)
+
+
 def update_other_hosts(context: ClusterWriter, name: str) -> None:
     """Apply the inventory, which no longer lists the host `name`, and delete that host's departure marker."""
-    raise_if_failed(
-        context.apply_steps(workflow.build_bootstrap_steps(context.limit), release_locks=True), RETRY_ADVICE
-    )
+    apply_inventory(context, release_locks=True)
     get_departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 

@@ -20,7 +20,7 @@ from mesosctl.model import Cluster, Host, Role, Ssh, learned
 from mesosctl.model.known_hosts import format_known_hosts_name
 from mesosctl.operations import workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
-from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.hosts import remove
 from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.storage import volume_moves
@@ -129,10 +129,7 @@ class Replace(Operation[Succession, Outcome]):
             return Outcome()
 
         context_with_new_host = remove.write_inventory(context, old.name, plan.inventory)
-        raise_if_failed(
-            context_with_new_host.apply_steps(workflow.build_bootstrap_steps(context_with_new_host.limit)),
-            remove.RETRY_ADVICE,
-        )
+        remove.apply_inventory(context_with_new_host)
 
         # Plan the departure again, now that the new host has joined. The new plan must not lose more tasks or volumes
         # than the plan that the operator has confirmed.

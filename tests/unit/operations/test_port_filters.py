@@ -160,3 +160,19 @@ def test_ufw_outside_the_limit_gets_and_loses_only_the_rules_of_the_hosts_concer
 
     changes = [name for name in agent.resources if name.startswith("ufw")]
     assert changes == [f"ufw: open 22 for {SERVER}", "ufw: close 22 for 192.0.2.22"]
+
+
+@pytest.mark.parametrize("command", ["remove a3 --force -y", "replace a3 a4=203.0.113.4 --force -y"])
+def test_a_departure_updates_the_agents_that_answer_and_warns_of_the_others(site, command):
+    site.agents["a3"] = "203.0.113.3"
+    site.write_inventory()
+    site.machine.run("bootstrap -y")
+    del site.agents["a3"]
+    site.hosts["a1"].is_up = site.hosts["a3"].is_up = False
+
+    assert "the port filter of a1" in site.machine.run(command, ExitCode.FAILED).text
+    assert site.list_stale_agents() == {"a1"}
+
+    site.hosts["a1"].is_up = True
+    site.machine.run(command)
+    assert not site.list_stale_agents()
