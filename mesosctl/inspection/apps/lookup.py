@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import AppOrPod
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import absolute
-from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 
 __all__ = ["absolute", "find_app_or_pod", "suggest_ids_if_not_found"]
@@ -63,11 +63,3 @@ def _make_suggestion(id: str, ids: Sequence[str]) -> str:
     near = [other for other in ids if posixpath.basename(other) in near_names]
     near = near or difflib.get_close_matches(id, ids, n=1, cutoff=0.8)
     return f"did you mean {' or '.join(near[:_MAX_SUGGESTED])}?" if near else ""
-
-
-def refuse_empty_groups(names: Iterable[str]) -> None:
-    """Raise UsageError if a group to destroy or prune has an empty name, which would mean all apps of the cluster."""
-    if not all(name.strip() for name in names):
-        raise UsageError(
-            "the name of the group is empty", fix="check the script's variables; for the whole cluster, write /"
-        )

@@ -21,7 +21,6 @@ from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import list_differences
 from mesosctl.inspection.apps.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
-from mesosctl.inspection.apps.lookup import refuse_empty_groups
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.bulk_removal import try_to_destroy_together
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -182,7 +181,6 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
                 "--prune and --no-wait cannot be combined: apps are destroyed only after the release works"
             )
 
-        refuse_empty_groups(self.pruned_groups)
         defined = [definition.id for definition in self.definitions if definition.is_group and definition.id != "/"]
         scope = list(dict.fromkeys(make_absolute(group) for group in self.pruned_groups or defined))
         if not scope:

@@ -11,7 +11,7 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import are_locked_only_by_first_start
-from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod, refuse_empty_groups
+from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.bulk_removal import try_to_destroy_together
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -58,8 +58,6 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         """Look up what would be destroyed and which volumes would be lost, and have Marathon check the removal."""
         if self.with_jobs and not self.are_groups:
             raise UsageError("--with-jobs works only with --group", fix="to destroy one job: mesosctl job destroy ID")
-        if self.are_groups:
-            refuse_empty_groups(self.names)
 
         ids = tuple(dict.fromkeys(map(absolute, self.names)))
         groups = ids if self.are_groups else ()
