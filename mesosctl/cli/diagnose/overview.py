@@ -132,7 +132,10 @@ def _show_tasks(listing: TaskListing) -> None:
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
     """Return an agent's row: host, state, number of tasks, and for each resource its allocation and its real use."""
     # Mark an agent that the inventory does not list. `in_inventory` is None if there is no inventory to compare with.
-    state = f"{node.state},unlisted" if node.in_inventory is False else node.state
+    # A drain begins by deactivating the agent. The table uses the word of `status`, and JSON keeps that of Mesos.
+    state = "draining" if node.state == "deactivated" else node.state
+    if node.in_inventory is False:
+        state += ",unlisted"
     cells = [node.host, state, str(node.tasks)]
     for name in RESOURCES:
         amount = getattr(node, name)
