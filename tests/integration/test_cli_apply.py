@@ -170,7 +170,7 @@ def test_a_port_that_was_open_must_stay_open_unless_it_is_removed(cli: Cli) -> N
     server["healthChecks"] = [{"path": "/", "intervalSeconds": 1}]
     cli("apply", "-", *FAST, given=server)
     told = cli("apply", "-", *FAST, "--patience", "1", given=worker, code=ExitCode.FAILED)
-    assert "/web is not served: the port /portDefinitions(0) refuses connections" in told
+    assert "/web is not served: the port $PORT0 refuses connections" in told
     assert "/web is rolled back: 1 of 1 running, 1 healthy" in told
     cli("apply", "-", *FAST, given=worker | {"portDefinitions": []})
     assert cli("apply", "-", given=worker | {"id": "new"}).count("\n  ") == 0, "no address at which nothing listens"

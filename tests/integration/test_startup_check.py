@@ -65,6 +65,6 @@ def test_no_request_fails(site):
 
     with count_answers(site) as answers:
         told = apply(site, "sleep 1000", "--patience", "1", code=ExitCode.FAILED)
-    assert "/web is not served: the port /portDefinitions(0) refuses connections" in told
+    assert "/web is not served: the port $PORT0 refuses connections" in told
     assert "/web is rolled back: 1 of 1 running" in told
     assert set(answers) == {"two /"}

@@ -160,6 +160,14 @@ def port_field(spec: RunSpec, index: int) -> str:
     return "/containers"
 
 
+def describe_port(spec: RunSpec, index: int) -> str:
+    """Return a port as the app's author knows it, such as `the port $PORT0` or `the container's port 80`."""
+    port = ports_of(spec)[index]
+    if container_port := getattr(port, "containerPort", None):
+        return f"the container's port {container_port}"
+    return f"the port $PORT{index}" if isinstance(spec, App) else f"the endpoint {port.name}"
+
+
 def make_dns_label(text: str) -> str:
     """Turn a text into one DNS label, such as `web.shop` into `web-shop`.
 
