@@ -48,9 +48,9 @@ class WaitsFor(StrEnum):
     HEALTH_CHECK = "health-check"
     READINESS_CHECK = "readiness-check"
     PORT = "port"
-    """A new instance of an app without checks has yet to open a port on which the old instances listen."""
+    """A new instance has yet to open a port on which the old instances listen."""
     STABLE = "stable"
-    """No new instance of an app without checks has stayed up for long enough yet."""
+    """No new instance has stayed ready for long enough yet."""
     SHUTDOWN = "shutdown"
 
 
@@ -60,6 +60,19 @@ class SymptomKind(StrEnum):
     PLACEMENT = "placement"
     NOT_SERVED = "not-served"
     PORT = "port"
+    READINESS_CHECK = "readiness-check"
+    TIMEOUT = "timeout"
+
+
+class ReleaseState(StrEnum):
+    DEPLOYING = "deploying"
+    SUCCEEDED = "succeeded"
+    FAILED = "failed"
+    """The release has failed and stays in place. It can still succeed if the cause goes away."""
+    STOPPED = "stopped"
+    """Its deployment was cancelled without a rollback."""
+    ROLLING_BACK = "rolling-back"
+    ROLLED_BACK = "rolled-back"
 
 
 class InstanceCounts(msgspec.Struct, frozen=True):
@@ -211,6 +224,31 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     fix: str = ""
 
 
+class ReleaseStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The progress or the outcome of an app's latest release, which is a change with a `StartupCheck`."""
+
+    id: str
+    """The deployment that began the release. Later scaling and the rollback do not change this id."""
+    version: str
+    """The version that was released."""
+    state: str
+    """A `ReleaseState`."""
+    rolls_back: bool = False
+    """Whether Marathon has taken on the rollback."""
+    is_move: bool = msgspec.field(name="move", default=False)
+    deployment: str = ""
+    """The latest deployment that has worked on the release or its rollback."""
+    rollback_version: str = ""
+    """The version that a rollback restores, or "" if there is none."""
+    failed_app: str = ""
+    """The app that made the release fail. It may be another app of the same request."""
+    reason: str = ""
+    """Text to print after `failed_app`."""
+    symptom: Symptom | None = None
+    note: str = ""
+    """Why Marathon did not roll the app back, although it was asked to."""
+
+
 class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """An unreachable task that no longer counts towards its app's instances, although it may still be running."""
 
@@ -269,6 +307,10 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """Unreachable tasks that no longer count towards the app's instances. It is empty if Marathon is older than 0.7."""
     downloads: tuple[DownloadProgress, ...] = ()
     """The downloads in progress, the slowest first. It is empty up to Marathon 0.7."""
+    release: ReleaseStatus | None = None
+    """None after a change without a startup check, and up to Marathon 0.8."""
+    last_good: str = msgspec.field(name="lastGood", default="")
+    """The last version whose instances became available, if one is known."""
 
     @property
     def hosts(self) -> tuple[str, ...]:

@@ -44,8 +44,42 @@ class AppPort(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The details if the port is closed. A deployment that needs this port uses them to report why it failed."""
 
 
+class Availability(StrEnum):
+    """Whether an instance works. Surplus instances are stopped in this order."""
+
+    DOWN = "down"
+    """It does not run, or is unhealthy."""
+    STARTING = "starting"
+    """It has yet to pass a check or to open a required port."""
+    UNKNOWN = "unknown"
+    """Marathon waits for the first probe, as after an election."""
+    READY = "ready"
+    """It works, but its version has not proven stable."""
+    AVAILABLE = "available"
+
+    @property
+    def is_working(self) -> bool:
+        return self in (Availability.READY, Availability.AVAILABLE)
+
+
+class InstanceAvailability(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    id: str
+    """The id of the task, or of a pod's instance."""
+    host: str = ""
+    state: str
+    """An `Availability`."""
+    waits_for: str = ""
+    """A `WaitsFor`."""
+    symptom: Symptom | None = None
+    """The details if a required port is closed."""
+    may_be_standby: bool = False
+    """Whether another instance of the same version listens on that port, and no drain has added this one."""
+
+
 class PortList(msgspec.Struct, frozen=True):
     ports: tuple[AppPort, ...] = ()
+    instances: tuple[InstanceAvailability, ...] | None = None
+    """The launched instances, for `?instances=true`. It is None up to Marathon 0.8."""
 
 
 class TaskListener(msgspec.Struct, frozen=True):

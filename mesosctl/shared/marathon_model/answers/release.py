@@ -23,21 +23,32 @@ STABLE_SECONDS = 5.0
 MAX_STABLE_SECONDS = 86400.0
 
 
-class StartupCheck(msgspec.Struct, frozen=True):
-    """A request that the old instances of an app without checks stay until their replacements work.
+class StartupCheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """The policy of a release: old instances stay until their replacements work, and Marathon judges the outcome.
 
-    A client adds it to a change as query parameters, which Apache Marathon and releases up to 0.7.0 ignore. Marathon
-    stores it with the deployment, and carries it out in `core/startup_checks.py`.
+    A client adds it to a change as query parameters. Apache Marathon and releases up to 0.7.0 ignore all of them, and
+    0.8.0 knows only the first two.
     """
 
-    stable_seconds: float = msgspec.field(name="stableSeconds", default=STABLE_SECONDS)
-    """How long the first replacement must stay up."""
+    stable_seconds: float = STABLE_SECONDS
+    """How long the replacements must stay ready."""
     is_move: bool = msgspec.field(name="move", default=False)
     """Whether the instances that scaling adds are replacements too, as in a drain."""
+    rolls_back: bool = msgspec.field(name="rollback", default=False)
+    """Whether Marathon returns to the last good version if the release fails."""
+    patience_seconds: float = PATIENCE
+    grace_seconds: float = 0.0
+    """See `grace` in `find_release_failure`."""
+    timeout_seconds: float = 0.0
+    """How long the release may take while Marathon can launch the app, or 0 for no limit."""
+    allows_unserved: bool = msgspec.field(name="allowUnserved", default=False)
+    """Whether the user has accepted that the labels ask for a URL which the cluster cannot serve."""
 
     def to_query(self) -> dict[str, str]:
-        seconds = {"stableSeconds": f"{min(self.stable_seconds, MAX_STABLE_SECONDS):g}"}
-        return {**seconds, "move": "true"} if self.is_move else seconds
+        values = {"stableSeconds": self.stable_seconds, **msgspec.to_builtins(self)}
+        return {
+            name: "true" if value is True else f"{min(value, MAX_STABLE_SECONDS):g}" for name, value in values.items()
+        }
 
 
 class ReleaseFailure(msgspec.Struct, frozen=True):
@@ -97,6 +108,8 @@ def _format_headline(symptom: Symptom) -> str:
             return "keeps failing"
         case SymptomKind.HEALTH_CHECK:
             return f"is not healthy after {symptom.seconds:.0f} s"
+        case SymptomKind.READINESS_CHECK:
+            return f"is not ready after {symptom.seconds:.0f} s"
         case SymptomKind.PLACEMENT:
             return "cannot be placed"
         case SymptomKind.NOT_SERVED | SymptomKind.PORT:
