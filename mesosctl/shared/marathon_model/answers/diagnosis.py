@@ -217,6 +217,8 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     """The highest number of consecutive crashes of one instance."""
     at: str = ""
     """The time of the last crash, in Marathon's format, which sorts as text."""
+    never_started: bool = False
+    """Whether the last crash came before the program had started, as with a missing image."""
     task_id: str = ""
     """The task whose output may explain the symptom. `host` and `agent_id` identify its agent."""
     host: str = ""
