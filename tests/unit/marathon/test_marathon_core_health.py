@@ -67,7 +67,7 @@ def test_a_deployment_waits_until_marathons_check_passes() -> None:
         "deployment_success",
     ]
     world.clock.advance(9)
-    assert not world.effects.probes
+    assert [probe.purpose for probe in world.effects.probes] == [Purpose.PORT]
     world.clock.advance(1)
     assert len(world.effects.probes) == 1
 
@@ -228,7 +228,7 @@ def test_an_upgrade_waits_for_readiness() -> None:
 
     [old] = world.running("/web")
     world.clock.advance(60)
-    assert not world.effects.probes
+    assert [probe.purpose for probe in world.effects.probes] == [Purpose.PORT]
     world.put({"id": "web", "cmd": "serve 2"})
     [task] = world.offer()
     world.status(task.task_id.value)

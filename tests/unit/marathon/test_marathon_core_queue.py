@@ -9,9 +9,10 @@ import pytest
 
 from mesosctl.runtime.marathon.core.kill_selection import select
 from mesosctl.runtime.marathon.core.offer_matching import agent_of
-from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.runtime.marathon.core.structs import Assessment, Condition, Instance
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.shared.marathon_model import App, Constraint
+from mesosctl.shared.marathon_model.answers.ports import Availability
 from tests.helpers.runtime.marathon_core import World, offer
 
 APP: dict[str, Any] = {"cmd": "x", "cpus": 1, "mem": 10, "portDefinitions": []}
@@ -156,13 +157,15 @@ def test_whom_to_kill(selection: Any, count: int, preferred: tuple[str, ...], ch
 
 def test_the_unhealthy_go_first() -> None:
     there = [instance("ill", 1, "a1"), instance("well", 2, "a1")]
-    found = select(App("/a"), there, 1, (), lambda i: i.id == "well")
+    states = {"ill": Availability.DOWN, "well": Availability.AVAILABLE}
+    found = select(App("/a"), there, 1, (), lambda i: Assessment(states[i.id]))
     assert [i.id for i in found] == ["ill"]
 
 
 def test_a_healthy_replacement_outlives_an_instance_that_is_back_but_not_checked() -> None:
     there = [instance("back", 1, "a1"), instance("replacement", 2, "a2")]
-    found = select(App("/a"), there, 1, (), lambda i: True if i.id == "replacement" else None)
+    states = {"back": Availability.STARTING, "replacement": Availability.AVAILABLE}
+    found = select(App("/a"), there, 1, (), lambda i: Assessment(states[i.id]))
     assert [i.id for i in found] == ["back"]
 
 

@@ -9,9 +9,10 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, reconcile
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.runtime.marathon.core.structs import Assessment, Condition, Goal, Instance
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import App, AppVersionInfo, UpgradeStrategy
+from mesosctl.shared.marathon_model.answers.ports import Availability
 from tests.helpers.runtime.marathon_core import World
 
 OLD, NEW = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
@@ -43,10 +44,15 @@ def instances(letters: str, minimum: float, over: float) -> list[Instance]:
     ]
 
 
+def assess(instance: Instance) -> Assessment:
+    states = {"u": Availability.DOWN, "q": Availability.UNKNOWN, "p": Availability.STARTING}
+    return Assessment(states.get(instance.id[0], Availability.AVAILABLE) if instance.is_running else Availability.DOWN)
+
+
 VIEW = HealthView(
-    healthy=lambda i: False if i.id[0] == "u" else None,
+    assess=assess,
+    assess_with_ports=assess,
     ready=lambda i: i.id[0] in "no",
-    has_check_results=lambda i: i.id[0] != "q",
     serves=lambda i: i.id[0] in "no",
     may_serve=lambda i: True,
 )
@@ -80,7 +86,7 @@ VIEW = HealthView(
         (1, 1, "onnnnn", 0, "on"),
         (0.5, 0, "qqqq", 0, ""),
         (0.5, 0, "ooqq", 0, ""),
-        (0.5, 0, "oooq", 0, "q"),
+        (0.5, 0, "oooq", 0, "o"),
         (1, 1, "qqnnnn", 0, "qq"),
         (1, 1, "xnnnn", 0, "x"),
     ],

@@ -1,4 +1,4 @@
-"""In a deployment with a startup check, an app without checks keeps its old instances until the new ones work."""
+"""In a deployment with a startup check, an app keeps its old instances until the new ones work."""
 
 from __future__ import annotations
 
@@ -7,78 +7,12 @@ import pytest
 from aiohttp.test_utils import make_mocked_request
 
 from mesosctl.runtime.marathon.api.context import read_startup_check
-from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS
-from mesosctl.runtime.marathon.core.structs import Goal, Snapshot
 from mesosctl.runtime.marathon.store.records import StoredDeployment, decode_value, encode_value, to_stored_deployment
 from mesosctl.runtime.protocol.tasks import TaskState
-from mesosctl.shared.marathon_model import ValidationError, put, update_app
+from mesosctl.shared.marathon_model import ValidationError
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, StartupCheck, find_release_failure
-from tests.helpers.runtime.marathon_core import World
-
-OPEN = ProbeResult(connected=True)
-REFUSED = ProbeResult(connected=False, refused=True)
-SILENT = ProbeResult(connected=False)
-DEFAULT_CHECK = StartupCheck()
-STEP = 0.5
-
-
-class Site(World):
-    """Runs the app /web. `answers` has the result of a port probe by task id or by command, and OPEN by default."""
-
-    def __init__(self, *, snapshot=None, start=None, **fields):
-        super().__init__(**({"snapshot": snapshot, "start": start} if snapshot else {}))
-        self.answers = {}
-        self.resources = lambda: "cpus:8;mem:4096;ports:[31000-31999]"
-        if not snapshot:
-            self.put({"id": "web", "cmd": "v1", "cpus": 1, "mem": 32, "portDefinitions": [{"port": 0}], **fields})
-            self.run(10)
-
-    def release(self, check=DEFAULT_CHECK, **fields):
-        root = self.marathon.root
-        changed = put(root, update_app(self.marathon.apps["/web"], {"id": "web", **fields}, partial=True))
-        return self.marathon.commit_update(self.marathon.plan_update(root, changed, startup_check=check), force=True)
-
-    def run(self, seconds):
-        for _ in range(int(seconds / STEP)):
-            killed, self.effects.kills = self.effects.kills, []
-            for task_id, _, _ in killed:
-                self.status(task_id, TaskState.TASK_KILLED)
-            for task in self.offer(resources=self.resources()):
-                self.status(task.task_id.value)
-            probes, self.effects.probes = self.effects.probes, []
-            for probe in probes:
-                if instance := self.marathon.find_instance(probe.task_id):
-                    answer = self.answers.get(probe.task_id) or self.answers.get(instance.app.cmd, OPEN)
-                    self.marathon.handle_probe_result(probe, answer)
-            self.clock.advance(STEP)
-
-    def fail_over(self, after=0):
-        deployments = tuple(progress.deployment for progress in self.marathon.deployments)
-        snapshot = Snapshot(self.marathon.root, tuple(self.marathon.instances()), deployments)
-        successor = Site(snapshot=snapshot, start=self.clock.now() + after)
-        successor.answers = self.answers
-        return successor
-
-    def list_tasks(self, cmd):
-        return [instance.task_id for instance in self.running("/web") if instance.app.cmd == cmd]
-
-    @property
-    def commands(self):
-        return sorted(instance.app.cmd for instance in self.running("/web") if instance.goal is Goal.RUNNING)
-
-    @property
-    def routed(self):
-        instances = self.running("/web")
-        return sorted(instance.app.cmd for instance in instances if self.marathon.upstream_state(instance) == "ready")
-
-    @property
-    def diagnosis(self):
-        return self.marathon.diagnose(self.marathon.apps["/web"])
-
-    @property
-    def warnings(self):
-        return [warning.code for warning in self.marathon.startup.list_warnings("/web")]
+from tests.unit.marathon.release_site import DEFAULT_CHECK, OPEN, REFUSED, SILENT, Site
 
 
 def test_the_old_instances_stay_until_a_new_one_has_stayed_up():
@@ -96,11 +30,10 @@ def test_the_old_instances_stay_until_a_new_one_has_stayed_up():
     ("check", "fields"),
     [
         (None, {}),
-        (DEFAULT_CHECK, {"healthChecks": [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1}]}),
         (StartupCheck(stable_seconds=0), {}),
         (DEFAULT_CHECK, {"upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}),
     ],
-    ids=["plain request", "health check", "no stable time", "no overlap"],
+    ids=["plain request", "no stable time", "no overlap"],
 )
 def test_releases_that_do_not_wait(check, fields):
     site = Site()
@@ -133,7 +66,7 @@ def test_a_slow_starter_gets_no_requests_until_it_listens():
     assert not find_release_failure(site.diagnosis.symptoms)
 
     site.answers["v2"] = OPEN
-    site.run(5)
+    site.run(10)
     assert site.commands == site.routed == ["v2"]
 
 
@@ -147,7 +80,7 @@ def test_each_replacement_must_open_the_port(later):
     site.answers |= {good: OPEN, bad: later}
     site.run(LISTEN_SECONDS + PATIENCE)
     failure = find_release_failure(site.diagnosis.symptoms)
-    assert failure.message == "is not served: the port /portDefinitions(0) refuses connections on a1"
+    assert failure.message == "is not served: the port $PORT0 refuses connections on a1"
     assert (failure.symptom.task_id, site.diagnosis.deploying.stuck) == (bad, True)
 
     site.run(600)
@@ -159,12 +92,11 @@ def test_each_replacement_must_open_the_port(later):
 
 @pytest.mark.parametrize(("silent", "seconds"), [(["v2"], LISTEN_SECONDS), (["v1", "v2"], 4)])
 def test_a_release_goes_on_with_a_warning_if_no_probe_is_answered(silent, seconds):
-    site = Site()
-    site.answers = dict.fromkeys(silent, SILENT)
+    site = Site(answers=dict.fromkeys(silent, SILENT))
     site.release(cmd="v2")
     site.run(seconds - 1)
     assert site.commands == ["v1", "v2"]
-    site.run(6)
+    site.run(9)
     assert (site.commands, site.warnings) == (["v2"], ["port-unanswered"])
     site.clock.advance(600)
     assert site.warnings == []
@@ -172,10 +104,11 @@ def test_a_release_goes_on_with_a_warning_if_no_probe_is_answered(silent, second
 
 @pytest.mark.parametrize("case", ["unused", "removed", "udp", "standby"])
 def test_ports_that_are_not_required(case):
-    site = Site(instances=2)
+    site = Site(instances=2, age=1)
     site.answers["v2"] = REFUSED
     refusing = {"unused": site.list_tasks("v1"), "standby": site.list_tasks("v1")[:1]}.get(case, [])
     site.answers |= dict.fromkeys(refusing, REFUSED)
+    site.run(10)
     ports = {"removed": [], "udp": [{"port": 0, "protocol": "udp"}]}.get(case, [{"port": 0}])
     site.release(cmd="v2", portDefinitions=ports)
     site.run(7)
@@ -183,8 +116,7 @@ def test_ports_that_are_not_required(case):
 
 
 def test_a_port_that_the_old_version_opens_late_is_required_too():
-    site = Site()
-    site.answers = {"v1": REFUSED, "v2": REFUSED}
+    site = Site(answers={"v1": REFUSED, "v2": REFUSED})
     site.release(cmd="v2")
     site.run(2)
     site.answers["v1"] = OPEN
@@ -235,7 +167,7 @@ def test_a_new_leader_continues_the_check():
     site.run(30)
     assert site.commands == ["v1", "v2"]
     site.answers["v2"] = OPEN
-    site.run(5)
+    site.run(10)
     assert (site.commands, site.marathon.deployments) == (["v2"], [])
 
 
@@ -271,7 +203,7 @@ def make_stuck_move(**fields):
 
 
 def list_port_warnings(site):
-    return [warning.code for warning in site.marathon.startup.warn_of_unopened_port(site.running("/web"))]
+    return [warning.code for warning in site.marathon.list_port_warnings("/web")]
 
 
 @pytest.mark.parametrize("selection", ["YOUNGEST_FIRST", "OLDEST_FIRST"])
@@ -287,15 +219,18 @@ def test_failed_releases_during_a_stuck_move_keep_the_instance_that_serves(chang
     for _ in range(2):
         release = site.release(cmd="v2", **change)
         site.run(30)
-        assert site.list_tasks("v1") == [original]
+        assert original in site.list_tasks("v1")
 
         site.marathon.cancel(release.id)
         site.run(30)
-        assert (site.commands, site.marathon.deployments) == (["v1", "v1"], [])
+        site = site.fail_over()
+        site.run(2)
+        assert original in site.list_tasks("v1")
         assert list_port_warnings(site) == ["port-unopened"]
 
     site.answers["v1"] = OPEN
-    site.run(5)
+    site.run(10)
+    assert (site.commands, site.marathon.deployments) == (["v1", "v1"], [])
     assert list_port_warnings(site) == []
 
 

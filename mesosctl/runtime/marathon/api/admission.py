@@ -40,7 +40,7 @@ from mesosctl.runtime.marathon.api.rights import (
     require_right_to_force,
     require_unprivileged,
 )
-from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, revert_deployment
+from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError
 from mesosctl.runtime.marathon.core.marathon import PlannedUpdate
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import (
@@ -115,7 +115,7 @@ class TreeAdmission:
             for check in checks:
                 check()
             deployment = self._context.marathon.commit_update(
-                planned, force=self._force, by=get_caller_name(self._request)
+                self._limit_rollback(planned), force=self._force, by=get_caller_name(self._request)
             )
 
         # Write the audit log's line now, because the change is made even if the client does not wait for the answer.
@@ -168,16 +168,14 @@ class TreeAdmission:
         The caller must own the deployment's apps, and have the right to restore their earlier definitions. With
         `force`, nothing is reverted and the result is None.
         """
-        marathon = self._context.marathon
-        matching = (progress.deployment for progress in marathon.deployments if progress.deployment.id == id)
-        for running in matching:
-            require_own(self._request, running.affected)
-            if not self._force:
-                reverted_root = revert_deployment(marathon.root, running, marathon.volume_sizes)
-                for check in self._build_rights_checks(marathon.root, reverted_root):
-                    check()
+        marathon, startup_check = self._context.marathon, self._startup_check
+        require_own(self._request, marathon.rollbacks.list_affected(id))
+        if not self._force:
+            reverted_root, _ = marathon.rollbacks.plan_cancellation(id, wants_last_good=startup_check is not None)
+            for check in self._build_rights_checks(marathon.root, reverted_root):
+                check()
 
-        return marathon.cancel(id, force=self._force, by=get_caller_name(self._request))
+        return marathon.cancel(id, force=self._force, startup_check=startup_check, by=get_caller_name(self._request))
 
     def kill(self, instances: Collection[Instance], *, scale: bool = False, wipe: bool = False) -> Deployment | None:
         """Kill instances, if the caller may change their apps.
@@ -267,6 +265,23 @@ class TreeAdmission:
         planned = self._context.marathon.plan_update(old, new, restart=restart_ids, startup_check=self._startup_check)
         _raise_if_violated(change_excess(old, planned.deployment.target, self._context.setup.limits))
         return planned._replace(image_sources=image_sources)
+
+    def _limit_rollback(self, planned: PlannedUpdate) -> PlannedUpdate:
+        """Return the update without its automatic rollback, if the caller could not restore the earlier versions."""
+        deployment, policy, records = planned.deployment, self._startup_check, self._context.marathon.release_records
+        if not (policy and policy.rolls_back and get_non_admin_login(self._request)):
+            return planned
+
+        try:
+            for new in filter(None, map(planned.specs.get, deployment.affected)):
+                kept = [records.get_definition(new.id, known) for known in records.get(new.id).known_versions]
+                for earlier in filter(None, [find_spec(deployment.original, new.id), *kept]):
+                    if not same_config(new, earlier):
+                        require_unprivileged(self._request, new, earlier, self._context.task_users)
+                        require_own_vips(self._request, new, earlier)
+        except ModelError:
+            return planned._replace(deployment=replace(deployment, startup_check=replace(policy, rolls_back=False)))
+        return planned
 
     def _find_image_sources(self, edits: Sequence[Edit]) -> dict[str, str]:
         """Return the configuration whose image an app must run again, for each app that the edits roll back.
@@ -384,6 +399,9 @@ class TreeAdmission:
             running = tuple(error.deployments)
             message = f"an earlier deployment is still in progress: {', '.join(running)}"
             fix = "wait for it, cancel it, or force the change"
+            if any(map(self._context.marathon.is_move, running)):
+                message += "; it belongs to the drain of a host"
+                fix = "let the drain finish, or cancel it with `mesosctl undrain HOST`"
             review.refusals.append(
                 Finding(Code.LOCKED, blamed_id, field="/", message=message, fix=fix, status=409, deployments=running)
             )

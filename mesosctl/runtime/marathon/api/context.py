@@ -44,7 +44,7 @@ from mesosctl.shared.marathon_model import (
     Violation,
     find_unknown_fields,
 )
-from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS, StartupCheck
+from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS, PATIENCE, StartupCheck
 from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.validation_limits import request_excess
 
@@ -176,17 +176,29 @@ def read_query_number(request: web.Request, name: str, default: int) -> int:
 
 def read_startup_check(request: web.Request) -> StartupCheck | None:
     """Return the startup check that `?stableSeconds=` asks for, or None. Raise ValidationError if it is malformed."""
-    text = request.query.get("stableSeconds")
-    if text is None:
+    if "stableSeconds" not in request.query:
+        if read_query_flag(request, "rollback"):
+            raise ValidationError(Violation("/rollback", "needs the parameter stableSeconds too"))
         return None
+    return StartupCheck(
+        stable_seconds=_read_query_seconds(request, "stableSeconds"),
+        is_move=read_query_flag(request, "move"),
+        rolls_back=read_query_flag(request, "rollback"),
+        patience_seconds=_read_query_seconds(request, "patienceSeconds", default=PATIENCE),
+        grace_seconds=_read_query_seconds(request, "graceSeconds"),
+        timeout_seconds=_read_query_seconds(request, "timeoutSeconds"),
+        allows_unserved=read_query_flag(request, "allowUnserved"),
+    )
 
+
+def _read_query_seconds(request: web.Request, name: str, default: float = 0.0) -> float:
     try:
-        seconds = float(text)
+        seconds = float(request.query.get(name, default))
     except ValueError:
         seconds = math.nan
     if not 0 <= seconds <= MAX_STABLE_SECONDS:
-        raise ValidationError(Violation("/stableSeconds", f"must be a number from 0 to {MAX_STABLE_SECONDS:g}"))
-    return StartupCheck(stable_seconds=seconds, is_move=read_query_flag(request, "move"))
+        raise ValidationError(Violation(f"/{name}", f"must be a number from 0 to {MAX_STABLE_SECONDS:g}"))
+    return seconds
 
 
 def make_json_response(request: web.Request, value: object, status: int = 200, **headers: str) -> web.Response:

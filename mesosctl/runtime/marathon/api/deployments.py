@@ -86,4 +86,5 @@ def _render_deployment(marathon: Marathon, progress: Progress) -> Json:
         ],
         "currentStep": progress.step,
         "totalSteps": len(deployment.steps),
+        **({"move": True} if marathon.is_move(deployment.id) else {}),
     }

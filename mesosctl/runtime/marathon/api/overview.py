@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
-from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.image_warnings import list_image_warnings
 from mesosctl.runtime.marathon.api.names import NameRoutes
@@ -59,8 +59,7 @@ class OverviewRoutes:
             *_warn_of_old_secrets(marathon, spec),
             *_warn_of_rolled_back_secrets(marathon, spec),
             *list_task_warnings(marathon, spec),
-            *marathon.startup.list_warnings(spec.id),
-            *marathon.startup.warn_of_unopened_port(marathon.instances(spec.id)),
+            *marathon.list_port_warnings(spec.id),
             *list_image_warnings(marathon, spec),
         )
 
@@ -75,8 +74,9 @@ class OverviewRoutes:
         return make_json_response(request, overview)
 
     async def ports(self, request: web.Request) -> web.Response:
-        spec = _get_requested_spec(self._context, request)
-        return make_json_response(request, ports.PortList(self._context.marathon.ports.list_ports(spec)))
+        marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
+        instances = marathon.list_availability(spec) if read_query_flag(request, "instances") else None
+        return make_json_response(request, ports.PortList(marathon.ports.list_ports(spec), instances))
 
     async def listeners(self, request: web.Request) -> web.Response:
         """Respond with the TCP ports on which the instance `?instance=` listens, or with null if that is unknown."""

@@ -22,7 +22,8 @@ A deployment passes through these states:
 
 Invariants:
 
-- An app is locked by at most one deployment. A forced change cancels the other deployments first.
+- An app is locked by at most one deployment. A forced change first cancels the other deployments, or takes its apps
+  out of them.
 - The tree has the new definitions as soon as the deployment is added. But while an app is locked, the reconciler uses
   `desired_state` instead of the tree. That keeps the app from changing before its dependencies.
 - The first step begins only when the deployment is stored. Otherwise tasks could be killed for a change that the next
@@ -35,9 +36,11 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import islice
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
-from mesosctl.runtime.marathon.core.effects import DeploymentRemoved, MarathonEffects
+from mesosctl.runtime.marathon.core.effects import DeploymentAdded, DeploymentRemoved, MarathonEffects
 from mesosctl.runtime.marathon.core.reconciler import DesiredState
 from mesosctl.runtime.marathon.core.structs import Action, Deployment, Progress, ReadinessResult, Step
 from mesosctl.shared.marathon_model import (
@@ -288,6 +291,28 @@ class Deployments:
         self._publish(events.deployment_failed(run.deployment, reason))
         self._end_run(run)
 
+    def withdraw(self, deployment_id: str, app_ids: Collection[str]) -> None:
+        """Take some apps out of a deployment, which continues for its other apps."""
+        run = self._runs[deployment_id]
+        steps = [
+            Step(tuple(action for action in step.actions if action.app not in app_ids)) for step in run.deployment.steps
+        ]
+        run.deployment = replace(run.deployment, steps=tuple(step for step in steps if step.actions))
+        self._effects.persist((DeploymentAdded(run.deployment),), lambda: None)
+
+        for app_id in run.affected:
+            if app_id in app_ids:
+                del self._lock_holders[app_id]
+                run.busy.discard(app_id)
+                run.after.pop(app_id, None)
+                self._on_desired_state_changed(app_id)
+        run.affected = run.deployment.affected
+
+        if run.step:
+            run.step = sum(bool(step.actions) for step in steps[: run.step])
+            if not run.busy:
+                self._begin_next_step(run)
+
     def desired_state(self, app_id: str) -> DesiredState | None:
         """Return the app's desired state in the current step of its deployment, or None if the app is not locked."""
         run = self._lock_holders.get(app_id)
@@ -299,15 +324,13 @@ class Deployments:
         count_before = before.instances if before else 0
         match action := run.begun.get(app_id):
             case "ScaleApplication" | "RestartApplication" if after:
-                is_restart, check = action == "RestartApplication", run.deployment.startup_check
                 return DesiredState(
                     after,
                     after.instances,
-                    replace=is_restart,
+                    replace=action == "RestartApplication",
                     since=run.since,
                     kills=kills,
                     count_before=count_before,
-                    startup_check=check if check and (is_restart or check.is_move) else None,
                 )
             case None if before:
                 return _compute_state_before_turn(before, after)

@@ -16,6 +16,7 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
+from mesosctl.runtime.marathon.core.availability import Assessor
 from mesosctl.runtime.marathon.core.crashes import Crashes, describe_crash_cause, describe_crash_kind
 from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.downloads import describe_downloads
@@ -31,12 +32,16 @@ from mesosctl.runtime.marathon.core.obstacles import (
     find_obstacle,
     make_no_room_obstacle,
 )
-from mesosctl.runtime.marathon.core.port_checks import PortChecks
+from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
-from mesosctl.runtime.marathon.core.startup_checks import StartupChecks
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
-from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, find_unserved_url
+from mesosctl.runtime.marathon.core.symptoms import (
+    Symptoms,
+    describe_failed_readiness,
+    describe_unserved,
+    find_unserved_url,
+)
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, format_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import (
     AppStatus,
@@ -49,13 +54,14 @@ from mesosctl.shared.marathon_model.answers.diagnosis import (
     WaitingInstances,
     WaitsFor,
 )
-from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
+from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED, Availability
 from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 
 OFFER_WAIT_SECONDS = 10.0
 """An instance that has had no offer for this long counts as waiting. Until then it counts as starting."""
+_NOT_SERVING = (Availability.DOWN, Availability.STARTING)
 _replace = msgspec.structs.replace
 
 
@@ -92,10 +98,9 @@ class _DeploymentWait(NamedTuple):
 class Diagnoser:
     """Computes the diagnosis of an app from the current state of Marathon's core.
 
-    Three callbacks answer questions about an instance:
+    Two callbacks answer questions about an instance:
 
     - `definition` returns the definition that the instance will run at its next launch.
-    - `ready` tells whether a deployment counts the instance as ready.
     - `may_serve` tells whether clients may still be sent to the instance while it is unreachable.
     """
 
@@ -107,12 +112,11 @@ class Diagnoser:
         health: HealthChecks,
         ports: PortChecks,
         readiness: ReadinessChecks,
-        startup: StartupChecks,
+        assessor: Assessor,
         crashes: Crashes,
         agents: AgentWatch,
         replaced: ReplacedTasks,
         definition: Callable[[Instance], RunSpec],
-        ready: Callable[[Instance], bool],
         may_serve: Callable[[Instance], bool],
     ) -> None:
         self._clock = clock
@@ -121,14 +125,14 @@ class Diagnoser:
         self._health = health
         self._ports = ports
         self._readiness = readiness
-        self._startup = startup
+        self._assessor = assessor
         self._crashes = crashes
         self._agents = agents
         self._replaced = replaced
         self._definition = definition
-        self._ready = ready
+        self._ready = assessor.is_available
         self._may_serve = may_serve
-        self._symptoms = Symptoms(clock, instances, health, ports, definition, ready)
+        self._symptoms = Symptoms(clock, instances, health, ports, definition, self._ready)
 
     def diagnose(
         self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()
@@ -173,6 +177,7 @@ class Diagnoser:
         if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
             cause = _Cause(AppStatus.WAITING, "held", "it is held stopped for an unfinished `restore --app`")
 
+        record = self._assessor.records.get(app.id)
         diagnosis = Diagnosis(
             id=app.id,
             kind="pod" if isinstance(app, Pod) else "app",
@@ -187,18 +192,24 @@ class Diagnoser:
             absent_hosts=tuple(sorted({instance.agent.host for instance in absent if instance.agent})),
             replaced=self._list_replaced(app, instances),
             downloads=self._launcher.downloads.list_progress(active),
+            release=record.release.to_status() if record.release else None,
+            last_good=record.last_good.version if record.last_good else "",
         )
 
         # A symptom is something that is wrong with the app, together with how long it has lasted.
         symptoms = self._symptoms.measure(
             app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected
         )
+        if closed_port := self._assessor.describe_closed_port(active):
+            symptoms += (closed_port,)
         if turn is None:
             return _replace(diagnosis, symptoms=symptoms)
-        if closed_port := self._startup.describe_closed_port(active):
-            symptoms += (closed_port,)
+
         # The deployment is stuck if one of the symptoms has lasted too long.
         is_stuck = find_release_failure(symptoms, since=turn.deployment.version) is not None
+        if unready := describe_failed_readiness(app, active, self._readiness, self._clock.now()):
+            symptoms += (unready,)
+            is_stuck |= find_release_failure([_replace(unready, start_seconds=LISTEN_SECONDS)]) is not None
         progress = self._measure_progress(app, turn, active, failing, waiting)
         return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
 
@@ -244,7 +255,10 @@ class Diagnoser:
         # Build the summary, such as "2 of 3 new instances healthy, 1 old still serving".
         ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
         starting = [
-            instance for instance in pending if self._is_running(instance) and self._startup.find_wait(instance)
+            instance
+            for instance in pending
+            if self._is_running(instance)
+            and self._assessor.assess(instance).waits_for in (WaitsFor.PORT, WaitsFor.STABLE)
         ]
         goal_word = "healthy" if app.has_health_checks else "ready" if starting else "running"
         numbers = f"{ready_count} of {app.instances} instances {goal_word}"
@@ -267,7 +281,7 @@ class Diagnoser:
         )
 
     def _is_serving(self, instance: Instance) -> bool:
-        return self._is_running(instance) and self._health.healthy(instance) is not False
+        return self._is_running(instance) and self._assessor.assess(instance).state not in _NOT_SERVING
 
     def _is_running(self, instance: Instance) -> bool:
         return instance.condition is Condition.RUNNING and not self._agents.is_absent(instance)
@@ -286,9 +300,9 @@ class Diagnoser:
         ]:
             error = next(filter(None, map(self._health.last_error, not_yet_healthy)), "")
             return _DeploymentWait(WaitsFor.HEALTH_CHECK, _append_error("waiting for the health check", error), error)
-        startup_waits = set(map(self._startup.find_wait, running))
+        startup_waits = {self._assessor.assess(instance).waits_for for instance in running}
         if WaitsFor.PORT in startup_waits:
-            closed_port = self._startup.describe_closed_port(running)
+            closed_port = self._assessor.describe_closed_port(running)
             reason = f"waiting for a port to open: {closed_port.reason}" if closed_port else "probing the ports"
             return _DeploymentWait(WaitsFor.PORT, reason)
         if WaitsFor.STABLE in startup_waits:

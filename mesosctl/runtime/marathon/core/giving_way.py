@@ -20,8 +20,9 @@ from mesosctl.runtime.marathon.core.kill_selection import select
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView
 from mesosctl.runtime.marathon.core.room import RoomForApp
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.runtime.marathon.core.structs import Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.ports import Availability
 from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
 
 _OFFER_WAIT_SECONDS = 3.0
@@ -124,7 +125,11 @@ class GivingWay:
         serving is the easiest to spare. In a rollback, such an instance often exists: it runs the failed version, and
         has never passed its checks.
         """
-        not_serving = [instance for instance in old if not self._is_serving(instance)]
+        states = {instance.id: self._health.assess(instance).state for instance in old}
+        if Availability.UNKNOWN in states.values():
+            return ()
+
+        not_serving = [instance for instance in old if not states[instance.id].is_working]
         serving_count = ready_new_count + len(old) - len(not_serving)
         # The app may fall one below its number of instances, but never to zero. If the upgrade also scales the app, the
         # number before or after the upgrade counts, whichever is smaller.
@@ -134,18 +139,13 @@ class GivingWay:
         # If exactly enough instances serve, only an instance that does not serve can be spared.
         dispensable = not_serving if serving_count == needed_count else old
         # `select` returns the instances in the order in which they should be killed.
-        return select(desired.app, dispensable, _MAX_CANDIDATES)
+        return select(desired.app, dispensable, _MAX_CANDIDATES, assess=self._health.assess)
 
     def _has_crashed(self, app: RunSpec) -> bool:
         """Return whether an instance of the app's new configuration has crashed, and now waits to be launched again."""
         waiting = (instance for instance in self._instances.list_by_app(app.id) if instance.task is None)
         crash_records = (instance.crashes for instance in waiting)
         return any(record and record.configuration == config_version(app) for record in crash_records)
-
-    def _is_serving(self, instance: Instance) -> bool:
-        has_health_checks = instance.app.has_health_checks
-        is_healthy = not has_health_checks or bool(self._health.healthy(instance))
-        return instance.condition is Condition.RUNNING and is_healthy
 
     def _recheck_app(self, app_id: str) -> None:
         del self._recheck_timers[app_id]

@@ -24,6 +24,7 @@ from mesosctl.runtime.marathon.core.structs import (
     ImagePin,
     Instance,
     InstanceTask,
+    ReleaseRecord,
     TaskPlace,
 )
 from mesosctl.shared.marathon_model import Pod, format_version
@@ -212,6 +213,11 @@ class Histories:
     def set_images(self, app_id: str, images: tuple[ImagePin, ...]) -> None:
         """Replace an app's image pins. They are stored along with the app's next event, or by `store`."""
         self._apps[app_id] = _replace(self.get_history(app_id), images=images)
+
+    def set_releases(self, app_id: str, record: ReleaseRecord) -> None:
+        """Replace an app's release record. It is stored along with the app's next event, or by `store`."""
+        if record != (history := self.get_history(app_id)).releases:
+            self._apps[app_id] = _replace(history, releases=record)
 
     def _save_soon(self, app_id: str) -> None:
         """Store the app's history now. If there was a recent write, wait for the next periodic write instead."""

@@ -128,7 +128,10 @@ class ImagePins:
         configurations = {config_version(instance.app) for instance in self._instances.list_by_app(spec.id)}
         configurations |= {config_version(spec), current.before_change if current else ""}
 
-        pins = self._history.get_history(spec.id).images
+        history = self._history.get_history(spec.id)
+        configurations |= {known.configuration for known in history.releases.known_versions}
+
+        pins = history.images
         needed = [pin for pin in pins if pin.configuration in configurations]
         # The app may have changed to a fixed tag, which has no pin. A rollback then returns to the newest pin.
         return [*needed, *self.list_earlier_builds(spec)[:1], *(() if current else pins[-1:])]

@@ -83,6 +83,11 @@ class Instances:
     def list_by_app(self, app_id: str) -> list[Instance]:
         return list(self._by_app.get(app_id, {}).values())
 
+    def has_outdated(self, app: RunSpec) -> bool:
+        """Return whether any instance of the app has another configuration than the definition `app`."""
+        configuration = config_version(app)
+        return any(config_version(instance.app) != configuration for instance in self.list_by_app(app.id))
+
     def find_by_task(self, task_id: str) -> Instance | None:
         """Return the instance that currently has this task, if any."""
         return self._all.get(self._id_by_task.get(task_id, ""))

@@ -11,8 +11,9 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 
 from mesosctl.runtime.marathon.core.offer_matching import get_field_value
-from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.runtime.marathon.core.structs import Assessment, Condition, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.ports import Availability
 
 _CONDITIONS_BY_KILL_ORDER = (
     Condition.SCHEDULED,
@@ -24,8 +25,8 @@ _CONDITIONS_BY_KILL_ORDER = (
     Condition.STARTING,
 )
 """The conditions (states) of instances that are not running, in the order in which such instances are killed."""
-_HEALTH_BY_KILL_ORDER = (False, None, True)
-"""The order in which instances are killed by health: unhealthy (False), unknown (None), healthy (True)."""
+_AVAILABILITY_BY_KILL_ORDER = tuple(Availability)
+Assess = Callable[[Instance], Assessment]
 
 
 def select(
@@ -33,16 +34,16 @@ def select(
     instances: Sequence[Instance],
     count: int,
     preferred: Collection[str] = (),
-    healthy: Callable[[Instance], bool | None] = lambda _: None,
+    assess: Assess = lambda _: Assessment(Availability.UNKNOWN),
 ) -> tuple[Instance, ...]:
-    """Return the `count` instances to kill. `healthy` returns an instance's health, or None if that is unknown.
+    """Return the `count` instances to kill.
 
     Instances are chosen by these criteria, the most important first:
 
     1. The id is in `preferred`.
     2. The instance is not running.
-    3. It is unhealthy or, next, its health is unknown.
-    4. It runs another configuration than `app`.
+    3. It is less available.
+    4. It runs another configuration than the one that a release would return to or, next, than `app`.
     5. It is in the largest group of a GROUP_BY constraint, such as the rack with the most instances.
     6. It is the youngest or the oldest, as the app's `killSelection` specifies.
     """
@@ -50,8 +51,9 @@ def select(
     candidates = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
     group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
+    assessments = {instance.id: assess(instance) for instance in candidates}
 
-    def rank(instance: Instance) -> tuple[bool, int, int, bool, list[int]]:
+    def rank(instance: Instance) -> tuple[bool, int, int, bool, bool, list[int]]:
         # The lowest rank is killed first, so the sizes of the instance's groups are negated.
         negated_group_sizes = [
             -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
@@ -60,7 +62,8 @@ def select(
         return (
             instance.id not in preferred,
             _rank_condition(instance),
-            _HEALTH_BY_KILL_ORDER.index(healthy(instance)),
+            _AVAILABILITY_BY_KILL_ORDER.index(assessments[instance.id].state),
+            assessments[instance.id].is_protected,
             is_current_configuration,
             negated_group_sizes,
         )
@@ -80,9 +83,7 @@ def select(
     return tuple(chosen)
 
 
-def select_surplus(
-    app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
-) -> tuple[Instance, ...]:
+def select_surplus(app: RunSpec, instances: Sequence[Instance], count: int, assess: Assess) -> tuple[Instance, ...]:
     """Return the `count` instances to kill after unreachable instances have returned.
 
     A replacement is placed as if the unreachable instance did not exist. Once that instance has returned, the two
@@ -90,26 +91,24 @@ def select_surplus(
     """
     candidates = list(instances)
     chosen: list[Instance] = []
-    while len(chosen) < count and (conflicting := _find_conflict(app, candidates, healthy)):
-        chosen += _select_preferring_young(app, conflicting, count=1, healthy=healthy)
+    while len(chosen) < count and (conflicting := _find_conflict(app, candidates, assess)):
+        chosen += _select_preferring_young(app, conflicting, count=1, assess=assess)
         candidates.remove(chosen[-1])
-    return (*chosen, *_select_preferring_young(app, candidates, count - len(chosen), healthy))
+    return (*chosen, *_select_preferring_young(app, candidates, count - len(chosen), assess))
 
 
 def _select_preferring_young(
-    app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
+    app: RunSpec, instances: Sequence[Instance], count: int, assess: Assess
 ) -> tuple[Instance, ...]:
     """Choose like `select`, but among running instances of unknown health always take the youngest.
 
     An older instance that has just returned probably works, and has merely not been checked again. Its younger
     replacement has no health result because the replacement is still starting. So the replacement is killed.
     """
-    chosen = select(app, instances, count, healthy=healthy)
+    chosen = select(app, instances, count, assess=assess)
 
     def is_unproven(instance: Instance) -> bool:
-        """Return whether the instance runs, but its health checks have no result yet."""
-        has_health_checks = instance.app.has_health_checks
-        return instance.condition is Condition.RUNNING and has_health_checks and healthy(instance) is None
+        return assess(instance).state is Availability.STARTING
 
     # `select` has chosen some number of instances of unknown health. Take the same number, but the youngest.
     others = [instance for instance in chosen if not is_unproven(instance)]
@@ -118,9 +117,7 @@ def _select_preferring_young(
     return (*others, *youngest[:unknown_count])
 
 
-def _find_conflict(
-    app: RunSpec, instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]
-) -> list[Instance]:
+def _find_conflict(app: RunSpec, instances: Sequence[Instance], assess: Assess) -> list[Instance]:
     """Return a group of instances that together violate a placement constraint, or [] if there is no such group.
 
     A group is the instances whose agents have the same value in the constraint's field, such as the same rack. The
@@ -139,7 +136,7 @@ def _find_conflict(
         if constraint.operator == "CLUSTER":
             # CLUSTER without a value requires all instances to be in one group, but does not say in which group.
             if len(groups) > 1 and not constraint.value:
-                return min(groups, key=lambda group: (_count_working(group, healthy), len(group)))
+                return min(groups, key=lambda group: (_count_working(group, assess), len(group)))
             continue
         max_per_group = int(constraint.value or 1) if constraint.operator == "MAX_PER" else 1
         if overfull := next((group for group in groups if len(group) > max_per_group), None):
@@ -147,11 +144,8 @@ def _find_conflict(
     return []
 
 
-def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]) -> int:
-    """Count the instances that are running and, if they have health checks, healthy."""
-    running = (instance for instance in instances if instance.condition is Condition.RUNNING)
-    # `healthy` returns None for an instance without health checks, so such an instance needs its own test.
-    return sum(not instance.app.has_health_checks or bool(healthy(instance)) for instance in running)
+def _count_working(instances: Sequence[Instance], assess: Assess) -> int:
+    return sum(assess(instance).state.is_working for instance in instances)
 
 
 def _rank_condition(instance: Instance) -> int:

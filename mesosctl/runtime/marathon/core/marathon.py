@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
 from random import Random
 from typing import NamedTuple
 
@@ -23,15 +24,14 @@ import msgspec
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
+from mesosctl.runtime.marathon.core.availability import Assessor
 from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.departures import Departures, ServingTask
 from mesosctl.runtime.marathon.core.deployments import (
     Deployments,
     LockedError,
     TooManyDeploymentsError,
-    UnknownDeploymentError,
     plan,
-    revert_deployment,
 )
 from mesosctl.runtime.marathon.core.diagnosis import Diagnoser
 from mesosctl.runtime.marathon.core.effects import (
@@ -45,6 +45,7 @@ from mesosctl.runtime.marathon.core.effects import (
     StateChange,
 )
 from mesosctl.runtime.marathon.core.giving_way import GivingWay
+from mesosctl.runtime.marathon.core.good_versions import GoodVersions
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
@@ -56,13 +57,15 @@ from mesosctl.runtime.marathon.core.lost_tasks import LostTasks
 from mesosctl.runtime.marathon.core.offer_resources import find_reservation_violations
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
+from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
+from mesosctl.runtime.marathon.core.releases import Releases
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks, is_record
 from mesosctl.runtime.marathon.core.reservation_fit import existing_sizes
 from mesosctl.runtime.marathon.core.residents import ResidentInstances
+from mesosctl.runtime.marathon.core.rollbacks import Rollbacks
 from mesosctl.runtime.marathon.core.routes import RouteTable, UpstreamState
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.serving import Serving
-from mesosctl.runtime.marathon.core.startup_checks import StartupChecks
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
     Deployment,
@@ -99,8 +102,10 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model.answers.balancers import BalancerKind
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
+from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 
@@ -179,7 +184,19 @@ class Marathon:
         self.images = ImagePins(options, self.history, self._instances)
         self._launcher.add_image_request = self.images.add_request
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
-        self.startup = StartupChecks(clock, self.ports, self.crashes, self._reconcile_now)
+        self.release_records = ReleaseRecords(self.history, self._instances)
+        self._assessor = Assessor(
+            clock=clock,
+            records=self.release_records,
+            health=self._health,
+            readiness=self._readiness,
+            ports=self.ports,
+            crashes=self.crashes,
+            choose_definition=self._choose_definition,
+            may_serve=self._may_serve,
+            is_inherited=self._is_inherited,
+            get_seconds_connected=lambda: self._seconds_connected,
+        )
 
         self.routes = RouteTable(self)
         self.departures = Departures(clock, effects, lambda: self.serving.get_ingress_settings())
@@ -194,12 +211,11 @@ class Marathon:
             self._health,
             self.ports,
             self._readiness,
-            self.startup,
+            self._assessor,
             self.crashes,
             self.agents,
             self._replaced,
             self._choose_definition,
-            self._is_ready,
             self._may_serve,
         )
 
@@ -232,9 +248,9 @@ class Marathon:
         )
 
         self._health_view = HealthView(
-            healthy=self._get_health_for_kill_selection,
-            ready=self._is_ready,
-            has_check_results=self._health.has_probed_all_checks,
+            assess=self._assessor.assess,
+            assess_with_ports=partial(self._assessor.assess, probes_ports=True),
+            ready=self._assessor.is_available,
             serves=lambda instance: self.upstream_state(instance) == "ready",
             may_serve=self._may_serve,
         )
@@ -242,6 +258,16 @@ class Marathon:
         """Chooses an old instance to stop when a new instance has no room otherwise."""
         self._deployments = Deployments(
             clock, effects, self._queue.add, self._on_app_removed, self._on_deployment_finished
+        )
+        self.rollbacks = Rollbacks(self, self.release_records, self._deployments, self._deploy_rollback)
+        self._releases = Releases(
+            clock=clock,
+            core=self,
+            records=self.release_records,
+            assessor=self._assessor,
+            good_versions=GoodVersions(clock, self.release_records, self._assessor, self.ports),
+            rollbacks=self.rollbacks,
+            reconcile=self._reconcile_now,
         )
 
     def start(self, snapshot: Snapshot) -> None:
@@ -260,6 +286,7 @@ class Marathon:
         self._replaced.load(filter(is_record, snapshot.instances))
         self.jobs.start(snapshot.jobs)
         self.departures.take_over(snapshot)
+        self.release_records.load(snapshot, self._specs, self._clock.now())
 
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
@@ -368,7 +395,7 @@ class Marathon:
             # An instance without health checks counts as healthy.
             healthy = self.healthy(instance) if instance.app.has_health_checks else True
             if healthy is not False:
-                is_ready = healthy and self.passes_readiness(instance) and not self.startup.is_withheld(instance)
+                is_ready = healthy and self.passes_readiness(instance) and not self._assessor.is_withheld(instance)
                 return "ready" if is_ready else "unknown"
         elif not instance.condition.unreachable:
             return None
@@ -417,6 +444,20 @@ class Marathon:
         # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
         return self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
+
+    def list_availability(self, app: RunSpec) -> tuple[InstanceAvailability, ...]:
+        return self._assessor.describe_instances(self.instances(app.id))
+
+    def list_port_warnings(self, app_id: str) -> list[AppWarning]:
+        """Return warnings about unanswered probes, and about a drain's closed port that no deployment waits for."""
+        is_moving = any(map(self.is_move, self.list_deployment_ids(app_id)))
+        unopened = [] if is_moving else self._assessor.warn_of_unopened_port(self.instances(app_id))
+        return [*self.ports.list_warnings(app_id), *unopened]
+
+    def is_move(self, deployment_id: str) -> bool:
+        """Return whether a running deployment belongs to a drain."""
+        deployment = self._deployments.get(deployment_id)
+        return bool(deployment and deployment.startup_check and deployment.startup_check.is_move)
 
     def diagnose_all(self) -> list[Diagnosis]:
         """Return the diagnoses of all apps and pods, sorted by id."""
@@ -471,31 +512,34 @@ class Marathon:
         )
         return self.commit_update(planned, force=force, by=by)
 
-    def cancel(self, deployment_id: str, *, force: bool = False, by: str | None = None) -> Deployment | None:
-        """Cancel a deployment, and return a new deployment that reverts the cancelled one.
+    def cancel(
+        self, id: str, *, force: bool = False, startup_check: StartupCheck | None = None, by: str | None = None
+    ) -> Deployment | None:
+        """Cancel a deployment or a release, and return a new deployment that reverts it (see `plan_cancellation`).
 
         Old instances that the cancelled deployment had not replaced yet keep running. With `force`, nothing is reverted
         and the result is None. Raise UnknownDeploymentError if there is no such deployment.
         """
-        deployment = self._deployments.get(deployment_id)
-        if deployment is None:
-            raise UnknownDeploymentError(deployment_id)
+        if not force:
+            root, app_ids = self.rollbacks.plan_cancellation(id, wants_last_good=startup_check is not None)
+            return self._deploy_rollback(root, app_ids, startup_check, by)
 
-        if force:
+        for app_id in self.rollbacks.list_affected(id):
+            self.release_records.on_stopped(app_id)
+        if deployment := self._deployments.get(id):
             now = self._clock.now()
             self._record_history(
                 history_changes.make_cancel_events(deployment, "deployment cancelled", now, by, self._describe_trouble)
             )
-            self._deployments.cancel(deployment_id, "cancelled")
-            self._queue.run()
-            return None
+            self._deployments.cancel(id, "cancelled")
+        self._queue.run()
+        return None
 
-        return self.update_root(
-            lambda root: revert_deployment(root, deployment, self.volume_sizes),
-            force=True,
-            rolled_back=set(deployment.affected),
-            by=by,
-        )
+    def _deploy_rollback(
+        self, root: Group, app_ids: Collection[str], check: StartupCheck | None = None, by: str | None = None
+    ) -> Deployment:
+        planned = self.plan_update(self._root, root, rolled_back=app_ids, startup_check=check)
+        return self.commit_update(planned, force=True, by=by)
 
     def kill(
         self, ids: Iterable[str], *, scale: bool = False, wipe: bool = False, force: bool = False, by: str | None = None
@@ -572,8 +616,7 @@ class Marathon:
                 self._readiness.handle_probe_result(probe, result)
             case Purpose.PORT:
                 self.ports.handle_probe_result(probe, result)
-                if probe.app_id in self.startup:
-                    self._queue.add(probe.app_id)
+                self._queue.add(probe.app_id)
             case Purpose.BALANCER:
                 balancers = self.departures.balancers[BalancerKind(probe.app_id)]
                 balancers.record_probe_result(probe.task_id, is_live=result.connected)
@@ -613,7 +656,7 @@ class Marathon:
             raise ValidationError(*violations)
 
         kill_ids = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
-        deployment = plan(self._make_uuid(), old, target, version, self._has_stale_instances, kill_ids)
+        deployment = plan(self._make_uuid(), old, target, version, self._instances.has_outdated, kill_ids)
         deployment = _replace(deployment, startup_check=startup_check)
         changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
         if deployment.steps:
@@ -643,18 +686,18 @@ class Marathon:
     def commit_update(self, planned: PlannedUpdate, *, force: bool, by: str | None = None) -> Deployment:
         """Carry out an update that was planned from the current tree, and return its deployment.
 
-        Running deployments of the same apps are cancelled. The new deployment begins once it is stored. This can raise
+        Running deployments of the same apps give way. The new deployment begins once it is stored. This can raise
         the same errors as `find_overridden`.
         """
         deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
         assert deployment.original is self._root
-        history: list[tuple[str, HistoryEvent]] = []
-        overridden_ids = self.find_overridden(deployment, force=force)
-        is_rollback = bool(planned.rolled_back)
-        for overridden in filter(None, map(self._deployments.get, overridden_ids)):
-            message = "deployment cancelled" if is_rollback else "deployment overridden by a newer one"
-            history += history_changes.make_cancel_events(overridden, message, now, by, self._describe_trouble)
-            self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
+        self.find_overridden(deployment, force=force)
+        # A rollback can concern an app for which it has no step.
+        app_ids = dict.fromkeys((*deployment.affected, *sorted(planned.rolled_back)))
+        history = self._override_deployments(planned, app_ids, now, by)
+        self.release_records.on_update(deployment, app_ids, planned.rolled_back)
+        deployment = self._inherit_check(deployment)
+        changes = [DeploymentAdded(deployment) if isinstance(one, DeploymentAdded) else one for one in planned.changes]
 
         self._version = max(self._version, deployment.version)
         self._root, self._apps, self._specs = deployment.target, planned.apps, planned.specs
@@ -664,9 +707,32 @@ class Marathon:
             self._deployments.add(deployment)
         self.images.on_update(deployment.affected, old_specs, self._specs, planned.image_sources)
         history += history_changes.make_start_events(deployment, old_specs, self._specs, planned.rolled_back, now, by)
-        self._effects.persist(
-            [*planned.changes, *self.history.add(history)], lambda: self._begin_deployment(deployment)
-        )
+        self._effects.persist([*changes, *self.history.add(history)], lambda: self._begin_deployment(deployment))
+        return deployment
+
+    def _override_deployments(
+        self, planned: PlannedUpdate, app_ids: Collection[str], now: float, by: str | None
+    ) -> list[tuple[str, HistoryEvent]]:
+        """Free these apps from their running deployments, and return the events for their histories."""
+        message = "deployment cancelled" if planned.rolled_back else "deployment overridden by a newer one"
+        history: list[tuple[str, HistoryEvent]] = []
+        for running in filter(None, map(self._deployments.get, self._deployments.find_locking_ids(app_ids))):
+            cancelled = list(history_changes.make_cancel_events(running, message, now, by, self._describe_trouble))
+            # Between plain requests, the whole deployment is cancelled, as in the original Marathon.
+            is_plain = not (running.startup_check or planned.deployment.startup_check)
+            if is_plain or all(app_id in app_ids for app_id in running.affected):
+                history += cancelled
+                self._deployments.cancel(running.id, f"overridden by {planned.deployment.id}")
+            else:
+                history += [(app_id, event) for app_id, event in cancelled if app_id in app_ids]
+                self._deployments.withdraw(running.id, app_ids)
+        return history
+
+    def _inherit_check(self, deployment: Deployment) -> Deployment:
+        """Give a deployment that continues a release a startup check, which protects it under Marathon 0.8.0 too."""
+        for app_id in () if deployment.startup_check else deployment.affected:
+            if release := self.release_records.get(app_id).open_release:
+                return _replace(deployment, startup_check=StartupCheck(release.policy.stable_seconds))
         return deployment
 
     def _begin_deployment(self, deployment: Deployment) -> None:
@@ -712,11 +778,6 @@ class Marathon:
 
         return self.update_root(change, force=force, kills=by_app, by=by)
 
-    def _has_stale_instances(self, app: RunSpec) -> bool:
-        """Return whether any instance of the app runs another configuration than the definition `app` has."""
-        configuration = config_version(app)
-        return any(config_version(instance.app) != configuration for instance in self._instances.list_by_app(app.id))
-
     def _on_app_removed(self, app_id: str) -> None:
         """Clean up after an app that was removed, now that its last instance is gone."""
         self._launcher.forget(app_id)
@@ -741,6 +802,7 @@ class Marathon:
         with self._launcher.faults.contain_errors(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
             self.ports.update_app(app_id, self._specs.get(app_id))
+            self._releases.judge(app_id)
 
     def _launch_and_kill(self, app_id: str) -> None:
         """Work out an app's desired state, and launch and kill the instances that the reconciler chooses.
@@ -749,18 +811,17 @@ class Marathon:
         Large changes are made in batches, and the app is queued again for the rest.
         """
         instances = self._instances.list_by_app(app_id)
+        awaits_probes = self._releases.prepare(app_id, instances)
         desired = self._deployments.desired_state(app_id)
         if desired is None:
             app = self._specs.get(app_id)
             if app is None and not instances:
-                self.startup.forget(app_id)
                 return
             # Without a definition, the app has been removed, and its remaining instances must be removed too.
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, count=0, remove=True)
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._is_waiting_for_resize(desired, instances))
-        self.startup.review(desired, instances, self._seconds_connected)
-        if self.startup.is_surveying(app_id):
+        if awaits_probes:
             desired = _replace(desired, awaits_probes=True)
 
         result = reconcile(desired, instances, self._health_view)
@@ -848,14 +909,6 @@ class Marathon:
             return desired.app
         return self._specs.get(instance.app_id, instance.app)
 
-    def _is_ready(self, instance: Instance) -> bool:
-        """Return whether the instance runs and has passed its checks. This starts readiness checks if necessary."""
-        if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING:
-            return False
-        if instance.app.has_health_checks and not self._health.healthy(instance):
-            return False
-        return self._readiness.ready(instance) and self.startup.find_wait(instance) is None
-
     def _on_unhealthy(self, instance: Instance, reason: str) -> None:
         self._lifecycle.kill_unhealthy(instance, reason)
 
@@ -870,20 +923,13 @@ class Marathon:
             return False
         # An inherited instance was launched by an earlier leader. That leader's readiness results are lost, so an
         # inherited instance does not need them here.
-        is_inherited = self._instances.age(instance.task) > self.seconds_led
+        is_inherited = self._is_inherited(instance)
         if not (is_inherited or self.passes_readiness(instance)):
             return False
         return self._health.may_serve(instance, is_inherited=is_inherited)
 
-    def _get_health_for_kill_selection(self, instance: Instance) -> bool | None:
-        """Return the instance's health, as the reconciler should see it when choosing which instances to kill.
-
-        A failed check counts as unknown (None) if the network may have caused the failure.
-        """
-        if self.startup.is_broken(instance):
-            return False
-        healthy = self._health.healthy(instance)
-        return None if healthy is False and self._may_serve(instance) else healthy
+    def _is_inherited(self, instance: Instance) -> bool:
+        return instance.task is not None and self._instances.age(instance.task) > self.seconds_led
 
     # Regular work.
 

@@ -7,8 +7,7 @@ when the port accepts a connection. Watching the port after that is the job of a
 
 A port that stays closed is reported as a symptom, for which mesosctl may declare a release failed. A port counts as
 closed if it refuses the connection, or if it is mapped into a container and Docker's proxy hangs up. A timeout does not
-count, so a firewall that drops the probes cannot make a release fail. The results are kept only in memory, and no task
-is killed because of a result.
+count, so a firewall that drops the probes cannot make a release fail. The results are kept only in memory.
 """
 
 from __future__ import annotations
@@ -20,17 +19,22 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.instances import Instances
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.runtime.marathon.core.structs import Instance, has_checks
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
-from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
-from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_labels
+from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState, find_successor_port
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.names import describe_port, ports_of, vip_labels
 
 LISTEN_SECONDS = 60.0
 """How long a task may take to open a port that has no health check."""
+SINGLE_PROBE_SECONDS = 10.0
+"""How long the result of a probe that is not repeated stays valid."""
+_WARNING_SECONDS = 600.0
+"""How long the warning about unanswered probes is shown."""
 _MAX_PROBED_INSTANCES = 10
 _MAX_PROBED_PORTS = 20
 _TIMEOUT_SECONDS = 2.0
@@ -49,6 +53,7 @@ class _PortTest:
     """What the probes have found out about one port of one task. `asked_at` is the time of the last query."""
 
     asked_at: float
+    repeats: bool
     state: PortState = PortState.PENDING
     task_age_at_last_refusal: float = 0.0
     """For how long the task had been running when the port last refused a connection."""
@@ -69,6 +74,8 @@ class PortChecks:
         self._has_service_discovery = has_service_discovery
         self._tests: dict[str, dict[tuple[str, int], _PortTest]] = {}
         """The probe results by app id, and then by task id and index of the port."""
+        self._warnings: dict[str, AppWarning] = {}
+        self._warning_timers: dict[str, Timer] = {}
 
     def update_app(self, app_id: str, spec: RunSpec | None) -> None:
         """Forget the app's tasks that have ended, and start probing the ports that have a VIP.
@@ -136,10 +143,13 @@ class PortChecks:
         # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
         if result.refused or (result.hung_up and probe.number in _list_mapped_ports(instance.app)):
             test.state, test.task_age_at_last_refusal = PortState.CLOSED, self._seconds_running(instance)
-        else:
-            test.state = PortState.OPEN if result.connected else PortState.UNKNOWN
+        elif result.connected:
+            test.state = PortState.OPEN
+        # A port that has refused a connection is within reach, so a later timeout does not excuse it.
+        elif test.state is not PortState.CLOSED:
+            test.state = PortState.UNKNOWN
 
-        if test.state is not PortState.OPEN:
+        if test.repeats and test.state is not PortState.OPEN:
             # The pause is a twentieth of the task's age, so a port that stays closed is probed less and less often.
             pause = min(max(_SHORTEST_PAUSE, self._seconds_running(instance) / 20), _LONGEST_PAUSE)
             self._clock.after(pause, lambda: self._try_again(probe, test))
@@ -178,24 +188,29 @@ class PortChecks:
         running = (
             instance
             for instance in self._instances.list_by_app(spec.id)
-            if instance.condition is Condition.RUNNING
-            and instance.goal is Goal.RUNNING
-            and config_version(instance.app) == config_version(spec)
+            if instance.is_running and config_version(instance.app) == config_version(spec)
         )
         return list(islice(running, _MAX_PROBED_INSTANCES))
 
-    def query_state(self, instance: Instance, index: int) -> PortState:
-        """Return what is known about one port of a task. The first query sends a probe and returns PENDING."""
+    def query_state(self, instance: Instance, index: int, *, repeats: bool = True) -> PortState:
+        """Return what is known about one port of a task. The first query sends a probe and returns PENDING.
+
+        Without `repeats`, a port that is not open gets only a single probe.
+        """
         host_port = _find_tcp_host_port(instance, index)
         if not host_port or not instance.agent:
             return PortState.UNKNOWN
 
         tests, now = self._tests.setdefault(instance.app_id, {}), self._clock.monotonic()
         if test := tests.get((instance.task_id, index)):
-            test.asked_at = now
-            return test.state
+            if test.repeats or test.state in (PortState.OPEN, PortState.PENDING):
+                if repeats:
+                    test.asked_at, test.repeats = now, True
+                return test.state
+            if not repeats and now < test.asked_at + SINGLE_PROBE_SECONDS:
+                return test.state
 
-        tests[instance.task_id, index] = _PortTest(now)
+        tests[instance.task_id, index] = _PortTest(now, repeats)
         probe = Probe(
             purpose=Purpose.PORT,
             task_id=instance.task_id,
@@ -209,6 +224,27 @@ class PortChecks:
         self._effects.probe(probe)
         return PortState.PENDING
 
+    def warn_of_silence(self, instance: Instance, index: int) -> None:
+        """Give an app without checks a warning for a while, because Marathon had to do without a port's answer."""
+        app = instance.app
+        if app.id in self._warnings or has_checks(app) or not instance.agent:
+            return
+        self._warnings[app.id] = AppWarning(
+            code=WarningCode.PORT_UNANSWERED,
+            message=f"Marathon got no answer from {describe_port(app, index)} on {instance.agent.host}, "
+            "so it could not check that the new instances accept connections",
+            fix="let Marathon's hosts reach the tasks' ports, or add a health check that the agent runs, "
+            + ("in the container's healthCheck" if isinstance(app, Pod) else "such as MESOS_TCP"),
+        )
+        self._warning_timers[app.id] = self._clock.after(_WARNING_SECONDS, lambda: self.drop_warning(app.id))
+
+    def drop_warning(self, app_id: str) -> None:
+        if self._warnings.pop(app_id, None):
+            self._warning_timers.pop(app_id).cancel()
+
+    def list_warnings(self, app_id: str) -> list[AppWarning]:
+        return [self._warnings[app_id]] if app_id in self._warnings else []
+
     def describe_unopened_port(self, instance: Instance, index: int) -> Symptom:
         """Return the symptom of a replacement that refuses connections at a port of the old instances."""
         symptom = self._describe_closed_port(instance, index, has_vip=index in self._list_vip_ports(instance.app))
@@ -216,13 +252,7 @@ class PortChecks:
 
     def _describe_closed_port(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
         assert instance.agent
-        container_port = getattr(ports_of(instance.app)[index], "containerPort", None)
-        port = (
-            f"the container's port {container_port}"
-            if container_port
-            else f"the port {port_field(instance.app, index)}"
-        )
-
+        port = describe_port(instance.app, index)
         return Symptom(
             kind=SymptomKind.NOT_SERVED,
             reason=f"{port}{', which has a VIP,' if has_vip else ''} refuses connections on {instance.agent.host}",
@@ -261,6 +291,15 @@ def list_port_identities(spec: RunSpec) -> list[AppPort]:
         )
         for index, port in enumerate(ports_of(spec)[:_MAX_PROBED_PORTS])
     ]
+
+
+def map_ports(indexes: tuple[int, ...], old: RunSpec, new: RunSpec) -> tuple[int, ...]:
+    """Return the indexes that these ports of the definition `old` have in `new`, leaving out removed ports."""
+    if not indexes or ports_of(old) == ports_of(new):
+        return indexes
+    before, after = list_port_identities(old), list_port_identities(new)
+    successors = (find_successor_port(before[index], before, after) for index in indexes)
+    return tuple(sorted({port.index for port in successors if port}))
 
 
 def _find_tcp_host_port(instance: Instance, index: int) -> int | None:

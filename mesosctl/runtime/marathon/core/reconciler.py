@@ -29,6 +29,7 @@ Invariants:
 - An upgrade kills a working old instance only if the minimum is still met afterwards. A new instance counts towards
   the minimum once it has passed its checks. So an upgrade stalls at the minimum if its new instances never pass. (If
   the agents have no room for the new instances, `giving_way.py` stops one more old instance.)
+- While it is unknown which instances work, none that may be needed is killed.
 - An upgrade launches nothing beyond the maximum, and leaving instances count towards the maximum.
 """
 
@@ -42,10 +43,10 @@ import msgspec
 
 from mesosctl.runtime.clock import TURN_SECONDS, Clock, Timer
 from mesosctl.runtime.marathon.core.fallbacks import is_fallback, select_expendable
-from mesosctl.runtime.marathon.core.kill_selection import select, select_surplus
+from mesosctl.runtime.marathon.core.kill_selection import Assess, select, select_surplus
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
-from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.answers.ports import Availability
 
 _REST_FACTOR = 3
 """After a run that took too long, `ReconcileQueue` pauses for this multiple of the run's duration.
@@ -85,10 +86,8 @@ class DesiredState(msgspec.Struct, frozen=True):
 
     No running instance is replaced while this is true.
     """
-    startup_check: StartupCheck | None = None
-    """Set if the deployment has asked for a startup check, and its current step replaces instances of the app."""
     awaits_probes: bool = False
-    """Whether the startup check is still probing the old instances. No running instance is replaced until then."""
+    """Whether a release is still probing the old instances. No running instance is replaced until then."""
 
 
 class ReconcileResult(NamedTuple):
@@ -102,12 +101,12 @@ class ReconcileResult(NamedTuple):
 class HealthView(NamedTuple):
     """The functions through which the reconciler asks about the health of an instance."""
 
-    healthy: Callable[[Instance], bool | None]
-    """Whether the instance passes its health checks, or None if that is unknown."""
+    assess: Assess
+    """See `Assessor.assess`."""
+    assess_with_ports: Assess
+    """Like `assess`, but the ports count even if the app has no release."""
     ready: Callable[[Instance], bool]
-    """Whether the instance is running, and has passed its health, readiness or startup checks, if it has any."""
-    has_check_results: Callable[[Instance], bool]
-    """Whether each health check of the instance has had a result yet, good or bad. True if it has no checks."""
+    """Whether a deployment may count on a new instance."""
     serves: Callable[[Instance], bool]
     """Whether load balancers may send requests to the instance. Unlike `ready`, this starts no readiness check."""
     may_serve: Callable[[Instance], bool]
@@ -193,17 +192,29 @@ def _scale(
 
     kill: tuple[Instance, ...] = ()
     surplus = -missing
+    assess = view.assess_with_ports if desired.count and surplus > len(desired.kills) else view.assess
     # If a user has scaled the app down, the app's setting `killSelection` chooses the instances to kill. Any other
     # surplus comes from unreachable instances that have returned after they were replaced.
     if surplus > 0 and (desired.kills or desired.count < desired.count_before):
-        kill = select(desired.app, staying, surplus, desired.kills, view.healthy)
+        kill = select(desired.app, staying, surplus, desired.kills, assess)
     elif surplus > 0:
-        kill = select_surplus(desired.app, staying, surplus, view.healthy)
+        kill = select_surplus(desired.app, staying, surplus, assess)
+    kill = _postpone_doubtful_kills(desired, kill, staying, assess)
 
     # Only the instances that this deployment started must be ready. An instance that was already unhealthy must not
     # block scaling.
     done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
     return ReconcileResult(max(0, missing), kill, done)
+
+
+def _postpone_doubtful_kills(
+    desired: DesiredState, chosen: tuple[Instance, ...], candidates: Sequence[Instance], assess: Assess
+) -> tuple[Instance, ...]:
+    """Return those of the chosen instances that are the right choice whatever the outstanding probes find."""
+    if not (chosen and desired.count) or all(assess(one).state is not Availability.UNKNOWN for one in candidates):
+        return chosen
+    useless = (Availability.DOWN, Availability.STARTING)
+    return tuple(instance for instance in chosen if instance.id in desired.kills or assess(instance).state in useless)
 
 
 def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
@@ -228,30 +239,29 @@ def _advance_upgrade(
     min_serving, max_existing = compute_upgrade_limits(desired)
     ready_new_count = sum(view.ready(i) for i in new)
 
-    serving: list[Instance] = []
-    kill: list[Instance] = []
-    # An old instance that is not running or is unhealthy is killed at once. Otherwise the instances of a broken version
-    # could use up the maximum, and the upgrade that repairs them could launch nothing.
-    for instance in old:
-        serves = instance.condition is Condition.RUNNING and view.healthy(instance) is not False
-        (serving if serves else kill).append(instance)
-
     old_still_needed = max(0, min_serving - ready_new_count)
-    killable_count = len(serving)
-    if old_still_needed:
-        # Count only the instances whose health checks have had a result, because
-        # the others may not be serving at all. A new leader, for example, has no results yet.
-        killable_count = sum(map(view.has_check_results, serving)) - old_still_needed
+    candidates: list[Instance] = []
+    kill: list[Instance] = []
+    for instance in old:
+        state = view.assess(instance).state
+        # An old instance that is down is killed at once. Otherwise the instances of a broken version could use up the
+        # maximum, and the upgrade that repairs them could launch nothing.
+        if state is Availability.DOWN:
+            kill.append(instance)
+        # An instance that has not been probed may be the only one that works, or not work at all. So it is neither
+        # killed nor counted.
+        elif state is not Availability.UNKNOWN or not old_still_needed:
+            candidates.append(instance)
 
-    surplus_new = len(new) - desired.count
-    if killable_count > 0:
-        kill += select(desired.app, serving, killable_count, desired.kills, view.healthy)
+    if len(candidates) > old_still_needed:
+        kill += select(desired.app, candidates, len(candidates) - old_still_needed, desired.kills, view.assess)
     # If a new task would not fit into the instance's reservation yet, stopping the running task would only cause an
     # outage.
     if desired.lacks_room or desired.awaits_probes:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
-    if surplus_new > 0:
-        kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
+    if len(new) > desired.count:
+        surplus = select(desired.app, new, len(new) - desired.count, desired.kills, view.assess)
+        kill += _postpone_doubtful_kills(desired, surplus, new, view.assess)
 
     # Count the instances that use up the maximum. Tasks that are being killed count, because they still hold resources.
     # Old instances that only wait in the launch queue hold no resources, and do not count.

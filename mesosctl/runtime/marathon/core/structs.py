@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import uuid
 from enum import StrEnum
+from typing import NamedTuple
 
 import msgspec
 from msgspec import field
@@ -23,7 +24,9 @@ from mesosctl.runtime.marathon.core.job_structs import StoredJobs
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.tasks import TaskStatus
-from mesosctl.shared.marathon_model import Group, Pod, RunSpec
+from mesosctl.shared.marathon_model import Group, Pod, RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus, Symptom, WaitsFor
+from mesosctl.shared.marathon_model.answers.ports import Availability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 
 _INSTANCE_SEPARATOR = ".instance-"
@@ -304,6 +307,11 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         return (self.task, *self.others) if self.task else ()
 
     @property
+    def is_running(self) -> bool:
+        """Whether the instance runs, and is meant to keep running."""
+        return self.condition is Condition.RUNNING and self.goal is Goal.RUNNING
+
+    @property
     def lost_at(self) -> float:
         """When the agent of an unreachable instance was lost. That can be long before Marathon learned of the loss."""
         status = self.task.status if self.task else None
@@ -522,6 +530,125 @@ class ImagePin(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The last configuration that had another definition."""
 
 
+class Assessment(NamedTuple):
+    """Whether an instance works; see `availability.py`."""
+
+    state: Availability
+    waits_for: WaitsFor | None = None
+    port: int | None = None
+    """The index of the required port that the instance waits for."""
+    is_protected: bool = False
+    """Whether the instance runs the version that its app's release would return to."""
+
+    @property
+    def closed_port(self) -> int | None:
+        return self.port if self.state is Availability.STARTING else None
+
+
+def has_checks(app: RunSpec) -> bool:
+    return app.has_health_checks or bool(app.readinessChecks)
+
+
+class KnownVersion(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
+    """A version whose definition and image are kept, with the indexes of the ports that it uses."""
+
+    version: str
+    configuration: str
+    ports: tuple[int, ...] = ()
+    """The ports on which all instances listen. Each replacement must open them before an old instance stops."""
+    shared_ports: tuple[int, ...] = ()
+    """The ports on which only some instances listen, the others being standbys. One replacement must open them."""
+
+
+class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A change of one app that has a `StartupCheck`. `ReleaseStatus` describes the fields that clients see."""
+
+    id: str
+    deployment: str
+    version: str
+    configuration: str
+    """The configuration that is being rolled out. In a rollback, it is that of `target`."""
+    policy: StartupCheck
+    state: str = ReleaseState.DEPLOYING
+    added_since: float = 0.0
+    """If the release only scales the app, when it began. Older instances are not judged."""
+    target: KnownVersion | None = None
+    """The version that a rollback restores, with `target_instances` instances."""
+    target_instances: int = 0
+    failed_app: str = ""
+    reason: str = ""
+    symptom: Symptom | None = None
+    note: str = ""
+
+    @property
+    def may_roll_back(self) -> bool:
+        return self.policy.rolls_back and self.state == ReleaseState.DEPLOYING
+
+    def is_replacement(self, instance: Instance) -> bool:
+        return config_version(instance.app) == self.configuration and instance.created >= self.added_since
+
+    def compute_stable_seconds(self, app: RunSpec) -> float:
+        """Return how long the replacements must keep working. A version that has run before mostly needs no trial."""
+        has_run_before = self.state == ReleaseState.ROLLING_BACK or self.added_since > 0
+        # Without checks, only time shows whether an instance works on the host that a drain has moved it to.
+        is_unchecked_move = self.policy.is_move and not has_checks(app)
+        return 0.0 if has_run_before and not is_unchecked_move else self.policy.stable_seconds
+
+    def to_status(self) -> ReleaseStatus:
+        return ReleaseStatus(
+            id=self.id,
+            version=self.version,
+            state=self.state,
+            rolls_back=self.policy.rolls_back,
+            is_move=self.policy.is_move,
+            deployment=self.deployment,
+            rollback_version=self.target.version if self.target else "",
+            failed_app=self.failed_app,
+            reason=self.reason,
+            symptom=self.symptom,
+            note=self.note,
+        )
+
+
+class Move(msgspec.Struct, frozen=True):
+    """A drain's scaling of an app to `count` instances.
+
+    It outlasts its release, so that an added instance which never listens cannot pass for a standby later.
+    """
+
+    since: float
+    configuration: str
+    count: int
+
+
+class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
+    """An app's last good version, its latest release, and its unfinished drain."""
+
+    last_good: KnownVersion | None = None
+    release: Release | None = None
+    move: Move | None = None
+
+    @property
+    def open_release(self) -> Release | None:
+        """The latest release, unless it has ended with a version that works."""
+        has_ended = self.release is None or self.release.state in (ReleaseState.SUCCEEDED, ReleaseState.ROLLED_BACK)
+        return None if has_ended else self.release
+
+    @property
+    def baseline(self) -> KnownVersion | None:
+        """The version whose ports all instances must open."""
+        release = self.open_release
+        return release.target if release and release.target else self.last_good
+
+    @property
+    def known_versions(self) -> list[KnownVersion]:
+        return [known for known in (self.last_good, self.baseline) if known]
+
+    def is_added_by_move(self, instance: Instance) -> bool:
+        move = self.move
+        return bool(move and instance.created >= move.since and config_version(instance.app) == move.configuration)
+
+
 class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The history of an app or a pod. Each list has the oldest entry first."""
 
@@ -532,6 +659,7 @@ class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     ended: tuple[TaskPlace, ...] = ()
     """Where the app's most recently ended tasks ran, so that their logs can be found."""
     images: tuple[ImagePin, ...] = ()
+    releases: ReleaseRecord = ReleaseRecord()
 
 
 class Snapshot(msgspec.Struct, frozen=True):
@@ -542,3 +670,5 @@ class Snapshot(msgspec.Struct, frozen=True):
     deployments: tuple[Deployment, ...] = ()
     histories: dict[str, AppHistory] = {}
     jobs: StoredJobs = field(default_factory=StoredJobs)
+    kept_definitions: tuple[RunSpec, ...] = ()
+    """The definitions that the histories' release records refer to."""

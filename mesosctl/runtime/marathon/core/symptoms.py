@@ -1,6 +1,6 @@
 """Collects the *symptoms* of an app: signs that its current configuration does not work.
 
-There are four kinds of symptoms: crashes, health checks that have not passed, instances that cannot be placed, and URLs
+The symptoms are crashes, health or readiness checks that have not passed, instances that cannot be placed, and URLs
 that the ingress (the load balancer) does not serve. Each symptom has a reason, a duration and often a suggested fix,
 and is shown in the app's status.
 
@@ -15,14 +15,15 @@ from collections.abc import Callable, Iterator, Sequence
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.deployments import AppTurn
-from mesosctl.runtime.marathon.core.health_checks import HealthChecks
+from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.obstacles import Obstacle
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
-from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, Instance
+from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, Deployment, Goal, Instance
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
+from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.shared.marathon_model.pod import PodHealthCheck
 
@@ -94,7 +95,7 @@ class Symptoms:
         symptoms: list[Symptom] = []
         # Crashes of an older configuration do not count.
         if diagnosis.failing and diagnosis.failing.current:
-            symptoms.append(_make_crash_symptom(diagnosis.failing))
+            symptoms.append(_make_crash_symptom(diagnosis.failing, diagnosis.cause))
         if not connected:
             # Without a master nothing can be placed, and the results of the agents' checks do not arrive.
             return tuple(symptoms)
@@ -243,6 +244,29 @@ class Symptoms:
         )
 
 
+def describe_failed_readiness(
+    app: RunSpec, instances: Sequence[Instance], readiness: ReadinessChecks, now: float
+) -> Symptom | None:
+    """Return a symptom for a new instance that fails a readiness check, or None."""
+    failures = {result.task_id: result for result in readiness.results(app.id) if result.cause}
+    for instance in instances if failures else ():
+        result = failures.get(instance.task_id)
+        if result and instance.agent and config_version(instance.app) == config_version(app):
+            return Symptom(
+                kind=SymptomKind.READINESS_CHECK,
+                reason=f"the readiness check {result.name} fails on {instance.agent.host}: {result.cause}",
+                seconds=_round_seconds(now - instance.since),
+                # Such a check often waits for a migration or a warm-up, so only the release's timeout limits it.
+                start_seconds=MAX_STABLE_SECONDS,
+                interval_seconds=max(check.intervalSeconds for check in app.readinessChecks),
+                task_id=instance.task_id,
+                host=instance.agent.host,
+                agent_id=instance.agent.id,
+                fix="check its path, portName and httpStatusCodesForReady; if the app needs longer, raise --timeout",
+            )
+    return None
+
+
 def find_unserved_url(urls: Sequence[AppUrl]) -> AppUrl | None:
     """Return the first URL that the app requires but that is not served, or None.
 
@@ -258,13 +282,14 @@ def describe_unserved(url: AppUrl) -> str:
     return f"{url.url}: {url.message}" if url.url else url.message
 
 
-def _make_crash_symptom(failing: FailingInstances) -> Symptom:
+def _make_crash_symptom(failing: FailingInstances, cause: str) -> Symptom:
     return Symptom(
         kind=SymptomKind.CRASHES,
         reason=failing.reason,
         seconds=failing.seconds,
         crashes=failing.in_a_row,
         at=failing.at,
+        never_started=cause == CrashKind.NOT_LAUNCHED,
         task_id=failing.task_id,
         host=failing.host,
         agent_id=failing.agent_id,

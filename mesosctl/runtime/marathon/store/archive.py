@@ -12,7 +12,8 @@ An *item* is an app or a pod. Each version of an item is stored once, as a *defi
 `app:<id>@<version>`.
 
 The archive keeps the last `max_versions` tree changes, and the last `max_versions` definitions of each item. An older
-definition or tree is kept as long as a stored tree change, an instance or a running deployment refers to it.
+definition or tree is kept as long as a stored tree change, an instance, a running deployment or a release record
+refers to it.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from __future__ import annotations
 import logging
 import zlib
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any, TypeVar
 
@@ -238,7 +239,8 @@ class Archive:
             for id, stored in self._instances.items()
         ]
 
-        return Snapshot(root, tuple(instances), tuple(deployments), dict(self._histories), self._jobs.snapshot())
+        kept = tuple(self._read_kept_definitions(decoded))
+        return Snapshot(root, tuple(instances), tuple(deployments), dict(self._histories), self._jobs.snapshot(), kept)
 
     def app_versions(self, id: str) -> list[str]:
         """Return the stored versions of an app, newest first."""
@@ -403,14 +405,29 @@ class Archive:
             versions = self._versions.get(item, [])
             keep_count = self._max_versions if self._get_current_version(item) else 0
             too_old = versions[: max(0, len(versions) - keep_count)]
+            needed = {self._get_current_version(item), *self._list_kept_versions(item.partition(":")[2])}
             for version in too_old:
                 key = f"{item}@{version}"
-                if self._reference_counts[key] <= 0 and version != self._get_current_version(item):
+                if self._reference_counts[key] <= 0 and version not in needed:
                     versions.remove(version)
                     del self._definitions[key], self._reference_counts[key]
                     values[key] = None
             if not versions:
                 self._versions.pop(item, None)
+
+    def _list_kept_versions(self, id: str) -> list[str]:
+        """Return the versions that the release record of an app or a pod refers to."""
+        history = self._histories.get(id)
+        return [known.version for known in history.releases.known_versions] if history else []
+
+    def _read_kept_definitions(self, decoded: DefinitionCache) -> Iterator[RunSpec]:
+        """Yield the definitions that release records refer to. Marathon 0.8.0 may have deleted some of them."""
+        for id in self._histories:
+            for version in self._list_kept_versions(id):
+                if (key := records.definition_key(records.APP, id, version)) in self._definitions:
+                    yield self._read_definition(key, App, decoded)
+                elif (key := records.definition_key(records.POD, id, version)) in self._definitions:
+                    yield self._read_definition(key, Pod, decoded)
 
     def _record_instance(self, instance: Instance, values: Values) -> None:
         """Record a new or changed instance. Also record the definition that it runs, if that is not stored yet."""

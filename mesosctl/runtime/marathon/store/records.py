@@ -6,7 +6,7 @@ groups. The keys are:
     framework              Marathon's framework id
     subscribers            the URLs that events are posted to
     failure:<id>           the last failure of an app's tasks
-    history:<id>           the recent events of an app or a pod
+    history:<id>           the recent events of an app or a pod, its last good version and its latest release
     secret:<name>          an encrypted secret
     handover               a backup or restore that the next elected Marathon leader must carry out first
     app:<id>, pod:<id>     the current version of an app or a pod

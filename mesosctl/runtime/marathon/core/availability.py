@@ -1,0 +1,219 @@
+"""Decides whether an instance works. Deployments, rollbacks, scaling, kills and drains all ask `assess`.
+
+An instance works if it runs, passes its health and readiness checks, and listens on the required ports, which are those
+of the app's `ReleaseRecord.baseline`. A release also puts its version on trial: while old instances are left, the new
+ones are only `READY` until one of them has worked for `stable_seconds`. The reconciler merely sees them become
+available later, so `upgradeStrategy` keeps its meaning.
+
+The results of probes are not stored. Under a new leader, an instance is `UNKNOWN` until it has been probed again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.crashes import Crashes
+from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
+from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe
+from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
+from mesosctl.runtime.marathon.core.structs import Assessment, Goal, Instance, ReleaseRecord
+from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, parse_version
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
+from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability, PortState
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.names import describe_port
+
+
+@dataclass(slots=True)
+class _Observation:
+    """What the last call of `observe` has found out about an app."""
+
+    working_since: dict[str, float] = field(default_factory=dict)
+    """When each task was first seen working, on the monotonic clock."""
+    is_surveying: bool = False
+    is_on_trial: bool = False
+
+
+@dataclass(kw_only=True)
+class Assessor:
+    clock: Clock
+    records: ReleaseRecords
+    health: HealthChecks
+    readiness: ReadinessChecks
+    ports: PortChecks
+    crashes: Crashes
+    choose_definition: Callable[[Instance], RunSpec]
+    """Returns the definition that an instance would run next."""
+    may_serve: Callable[[Instance], bool]
+    is_inherited: Callable[[Instance], bool]
+    """Tells whether an earlier leader launched an instance's task."""
+    get_seconds_connected: Callable[[], float]
+    _observations: dict[str, _Observation] = field(default_factory=dict)
+
+    def assess(self, instance: Instance, *, probes_ports: bool = False, is_awaited: bool = False) -> Assessment:
+        """Return whether the instance works, and what it has yet to do.
+
+        A plain deployment does not wait for ports, as in the original Marathon. Nor does scaling, which may add
+        standbys. There, ports count only with `probes_ports`.
+
+        `is_awaited` starts the readiness checks, which only new instances must pass.
+        """
+        if not instance.is_running:
+            return Assessment(Availability.DOWN)
+
+        record, configuration = self.records.get(instance.app_id), config_version(instance.app)
+        release, baseline = record.open_release, record.baseline
+        is_baseline = baseline is not None and baseline.configuration == configuration
+        is_protected = release is not None and is_baseline
+
+        # The ports are probed first, so that the answers are there when the checks pass.
+        is_replacing = release is not None and not release.added_since
+        needs_ports = probes_ports or is_replacing or record.is_added_by_move(instance)
+        port_wait = self._assess_ports(instance, record) if needs_ports else None
+        needs_readiness = is_awaited or (release is not None and not is_baseline)
+        if wait := self._assess_checks(instance, needs_readiness) or port_wait:
+            return wait._replace(is_protected=is_protected)
+
+        if release and release.is_replacement(instance):
+            observation = self._observations.get(instance.app_id)
+            if observation is None or observation.is_surveying:
+                return Assessment(Availability.UNKNOWN, WaitsFor.PORT, is_protected=is_protected)
+            if observation.is_on_trial:
+                return Assessment(Availability.READY, WaitsFor.STABLE)
+        elif not is_baseline and configuration != config_version(self.choose_definition(instance)):
+            return Assessment(Availability.READY)
+        return Assessment(Availability.AVAILABLE, is_protected=is_protected)
+
+    def is_available(self, instance: Instance) -> bool:
+        """Return whether a deployment may count on a new instance."""
+        assessment = self.assess(instance, is_awaited=True)
+        return assessment.state.is_working and assessment.waits_for is None
+
+    def observe(
+        self, app: RunSpec, running: Sequence[Instance], *, probes_ports: bool = False, is_surveying: bool = False
+    ) -> None:
+        """Note which of these instances work, and whether the app's release has passed its trial.
+
+        `is_surveying` says that the required ports are not known yet.
+        """
+        earlier = self._observations.get(app.id, _Observation())
+        observation = self._observations[app.id] = _Observation()
+        for instance in running:
+            if self.assess(instance, probes_ports=probes_ports).state.is_working:
+                since = earlier.working_since.get(instance.task_id, self.clock.monotonic())
+                observation.working_since[instance.task_id] = since
+
+        if release := self.records.get(app.id).open_release:
+            seconds = release.compute_stable_seconds(app)
+            has_old = any(not (release.is_replacement(instance) or self.is_crashing(instance)) for instance in running)
+            is_stable = any(self.is_stable(instance, seconds) for instance in filter(release.is_replacement, running))
+            observation.is_on_trial = seconds > 0 and has_old and not is_stable
+            observation.is_surveying = is_surveying
+
+    def forget(self, app_id: str) -> None:
+        self._observations.pop(app_id, None)
+
+    def measure_working_time(self, instance: Instance) -> float | None:
+        """Return for how many seconds `observe` has seen the instance working, or None if it does not work."""
+        observation = self._observations.get(instance.app_id)
+        if not (observation and instance.is_running and instance.task_id in observation.working_since):
+            return None
+        # A task may have ended while no status updates could arrive, so that time does not count.
+        return min(self.clock.monotonic() - observation.working_since[instance.task_id], self.get_seconds_connected())
+
+    def is_stable(self, instance: Instance, seconds: float) -> bool:
+        """Return whether the instance has worked for this long, and is not in a crash loop."""
+        worked = self.measure_working_time(instance)
+        return worked is not None and worked >= seconds and not (seconds and self.is_crashing(instance))
+
+    def is_crashing(self, instance: Instance) -> bool:
+        """Return whether the instance keeps crashing soon after its start."""
+        series = self.crashes.find_ongoing_series(instance, instance.app, self.health.healthy(instance))
+        return series is not None and series.lasted < LISTEN_SECONDS
+
+    def is_withheld(self, instance: Instance) -> bool:
+        """Return whether an instance that has not opened its ports should leave the requests to the others.
+
+        A replacement gets requests as soon as it listens. If they make it crash, the old instances are still there.
+        """
+        release, observation = self.records.get(instance.app_id).open_release, self._observations.get(instance.app_id)
+        if not (release and observation and observation.working_since):
+            return False
+        assessment = self.assess(instance)
+        is_new = instance.since >= parse_version(release.version)
+        return assessment.closed_port is not None or (is_new and assessment.waits_for is WaitsFor.PORT)
+
+    def describe_closed_port(self, instances: Sequence[Instance]) -> Symptom | None:
+        """Return a symptom for the oldest replacement that refuses connections at a required port, or None."""
+        release = self.records.get(instances[0].app_id).open_release if instances else None
+        replacements = filter(release.is_replacement, instances) if release else ()
+        for instance in sorted(replacements, key=lambda instance: instance.since):
+            if (index := self.assess(instance).closed_port) is not None:
+                return self.ports.describe_unopened_port(instance, index)
+        return None
+
+    def describe_instances(self, instances: Sequence[Instance]) -> tuple[InstanceAvailability, ...]:
+        """Return the availability of those of an app's instances that have been launched and should run."""
+        launched = [instance for instance in instances if instance.task and instance.goal is Goal.RUNNING]
+        assessed = [(instance, self.assess(instance, probes_ports=True)) for instance in launched]
+        working = {config_version(instance.app) for instance, assessment in assessed if assessment.state.is_working}
+
+        answers = []
+        for instance, assessment in assessed:
+            index, is_added = assessment.closed_port, self.records.get(instance.app_id).is_added_by_move(instance)
+            answer = InstanceAvailability(
+                id=instance.id if isinstance(instance.app, Pod) else instance.task_id,
+                host=instance.agent.host if instance.agent else "",
+                state=assessment.state,
+                waits_for=assessment.waits_for or "",
+                symptom=None if index is None else self.ports.describe_unopened_port(instance, index),
+                may_be_standby=index is not None and not is_added and config_version(instance.app) in working,
+            )
+            answers.append(answer)
+        return tuple(answers)
+
+    def warn_of_unopened_port(self, instances: Sequence[Instance]) -> list[AppWarning]:
+        """Return a warning if an instance that a drain has added does not listen."""
+        for instance in instances:
+            if not (instance.agent and self.records.get(instance.app_id).is_added_by_move(instance)):
+                continue
+            if (index := self.assess(instance).port) is not None:
+                port = describe_port(instance.app, index)
+                message = f"the instance that a drain added on {instance.agent.host} has not opened {port}"
+                fix = "repair the app or that host, or cancel the drain with `mesosctl undrain HOST`"
+                return [AppWarning(code=WarningCode.PORT_UNOPENED, message=message, fix=fix)]
+        return []
+
+    def _assess_checks(self, instance: Instance, needs_readiness: bool) -> Assessment | None:
+        """Return None if the instance passes its health and readiness checks."""
+        if instance.app.has_health_checks and not (healthy := self.health.healthy(instance)):
+            # A failure that the network may have caused does not show that the instance is down.
+            if healthy is False and not self.may_serve(instance):
+                return Assessment(Availability.DOWN, WaitsFor.HEALTH_CHECK)
+            is_unknown = self.is_inherited(instance) and not self.health.has_probed_all_checks(instance)
+            return Assessment(Availability.UNKNOWN if is_unknown else Availability.STARTING, WaitsFor.HEALTH_CHECK)
+
+        if instance.app.readinessChecks:
+            if self.readiness.last_error(instance):
+                return Assessment(Availability.STARTING, WaitsFor.READINESS_CHECK)
+            if needs_readiness and not self.readiness.ready(instance):
+                return Assessment(Availability.UNKNOWN, WaitsFor.READINESS_CHECK)
+        return None
+
+    def _assess_ports(self, instance: Instance, record: ReleaseRecord) -> Assessment | None:
+        """Return None if the instance has opened the required ports."""
+        wait = None
+        for index in self.records.list_ports(instance.app, record.baseline):
+            state = self.ports.query_state(instance, index) if can_probe(instance, index) else PortState.OPEN
+            if state is PortState.CLOSED:
+                return Assessment(Availability.STARTING, WaitsFor.PORT, index)
+
+            # A firewall that drops the probes must not block the app for good.
+            has_had_its_time = instance.app.has_health_checks or self.clock.now() - instance.since >= LISTEN_SECONDS
+            if state is PortState.UNKNOWN and has_had_its_time:
+                self.ports.warn_of_silence(instance, index)
+            elif state is not PortState.OPEN:
+                wait = Assessment(Availability.UNKNOWN, WaitsFor.PORT, index)
+        return wait

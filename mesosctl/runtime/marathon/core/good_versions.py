@@ -1,0 +1,119 @@
+"""Finds out from the running instances which version of an app is the last good one, and which ports it uses.
+
+This does not depend on how a version was deployed, so it also rebuilds a record that is missing.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.availability import Assessor
+from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe, list_port_identities
+from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
+from mesosctl.runtime.marathon.core.structs import Instance, KnownVersion, has_checks
+from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.ports import PortState
+from mesosctl.shared.marathon_model.answers.release import STABLE_SECONDS
+
+_SAMPLE_SIZE = 10
+Samples = dict[str, list[Instance]]
+"""Some running instances of each configuration."""
+
+
+def draw_samples(running: Sequence[Instance]) -> Samples:
+    """Return the oldest instances of each configuration, which have had the most time to open their ports."""
+    groups: Samples = defaultdict(list)
+    for instance in running:
+        groups[config_version(instance.app)].append(instance)
+    return {
+        configuration: heapq.nsmallest(_SAMPLE_SIZE, groups[configuration], key=lambda instance: instance.since)
+        for configuration in sorted(groups)
+    }
+
+
+@dataclass
+class GoodVersions:
+    clock: Clock
+    records: ReleaseRecords
+    assessor: Assessor
+    ports: PortChecks
+
+    def promote(self, app: RunSpec, samples: Samples) -> None:
+        """Record a version as good if it works and has replaced the previous good one."""
+        record = self.records.get(app.id)
+        release, good = record.open_release, record.last_good
+        if good and good.configuration in samples:
+            return
+
+        for configuration, sample in samples.items():
+            spec = sample[0].app
+            is_released = release is not None and release.configuration == configuration
+            seconds = release.policy.stable_seconds if release and is_released else STABLE_SECONDS
+            # Outside a release, an app's own checks decide, even if it has stopped using a port.
+            ports_from = None if has_checks(app) and not release else record.baseline
+            if not self._is_proven(sample, seconds, ports_from):
+                continue
+
+            good = self.records.keep_version(spec, ports_from)
+            if release and not is_released and release.target_instances and configuration < release.configuration:
+                record = replace(record, release=replace(release, target=good))
+            self.records.store(app.id, replace(record, last_good=good))
+            return
+
+    def survey_ports(self, app: RunSpec, samples: Samples) -> list[tuple[Instance, int]]:
+        """Record on which ports the app's baseline listens. Return the instances and ports that have not answered."""
+        record = self.records.get(app.id)
+        release, known = record.open_release, record.baseline
+        if known is None:
+            return []
+
+        # An instance in a crash loop is often still starting, so it would pass for a standby.
+        sample = [
+            instance
+            for instance in samples.get(known.configuration, ())
+            if not (self.assessor.is_crashing(instance) or record.is_added_by_move(instance))
+        ]
+        is_complete = len(sample) >= min(_SAMPLE_SIZE, release.target_instances if release else app.instances)
+        ports, shared_ports, unanswered = set(known.ports), set(known.shared_ports), []
+
+        for index in range(len(list_port_identities(sample[0].app)) if sample else 0):
+            by_state = defaultdict(list)
+            for instance in sample:
+                if can_probe(instance, index):
+                    by_state[self.ports.query_state(instance, index, repeats=release is not None)].append(instance)
+            unanswered += [(instance, index) for instance in by_state[PortState.PENDING] + by_state[PortState.UNKNOWN]]
+            if by_state[PortState.PENDING] or not by_state[PortState.OPEN]:
+                continue
+
+            closed = by_state[PortState.CLOSED]
+            if index in ports:
+                has_standby = any(self.clock.now() - instance.since >= LISTEN_SECONDS for instance in closed)
+            else:
+                # A port stays shared if only the standbys have been stopped.
+                has_standby = bool(closed) or (index in shared_ports and not is_complete)
+            (shared_ports if has_standby else ports).add(index)
+            (ports if has_standby else shared_ports).discard(index)
+
+        known = replace(known, ports=tuple(sorted(ports)), shared_ports=tuple(sorted(shared_ports)))
+        if release and release.target:
+            record = replace(record, release=replace(release, target=known))
+        if record.last_good and record.last_good.configuration == known.configuration:
+            record = replace(record, last_good=known)
+        self.records.store(app.id, record)
+        return unanswered
+
+    def _is_proven(self, sample: Sequence[Instance], seconds: float, ports_from: KnownVersion | None) -> bool:
+        """Return whether all these instances work, one of them for `seconds`, and one listens on each shared port."""
+        if None in map(self.assessor.measure_working_time, sample):
+            return False
+        for index in self.records.list_ports(sample[0].app, ports_from, shared=True):
+            states = {self.ports.query_state(instance, index) for instance in sample}
+            if states <= {PortState.CLOSED, PortState.PENDING}:
+                return False
+        return any(self.assessor.is_stable(instance, seconds) for instance in sample)

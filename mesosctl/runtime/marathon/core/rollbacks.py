@@ -1,0 +1,154 @@
+"""Works out the tree of groups that a rollback leads to, whether a user or a failed release asks for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from typing import Protocol
+
+from mesosctl.runtime.marathon.core.deployments import (
+    Deployments,
+    TooManyDeploymentsError,
+    UnknownDeploymentError,
+    revert_deployment,
+)
+from mesosctl.runtime.marathon.core.port_checks import PortChecks
+from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
+from mesosctl.runtime.marathon.core.secrets import SecretStore
+from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, with_instances
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.group import find_spec
+from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
+
+
+class Core(Protocol):
+    """What releases and rollbacks need of the class `Marathon`."""
+
+    ports: PortChecks
+    secrets: SecretStore
+
+    @property
+    def root(self) -> Group: ...
+    @property
+    def specs(self) -> Mapping[str, RunSpec]: ...
+    @property
+    def has_master(self) -> bool: ...
+    @property
+    def has_ingress(self) -> bool: ...
+    @property
+    def has_names(self) -> bool: ...
+    def instances(self, app_id: str) -> list[Instance]: ...
+    def is_leaving(self, instance: Instance) -> bool: ...
+    def list_deployment_ids(self, app_id: str) -> tuple[str, ...]: ...
+    def diagnose(self, app: RunSpec) -> Diagnosis: ...
+    def volume_sizes(self, app: RunSpec) -> VolumeSizes: ...
+
+
+@dataclass
+class Rollbacks:
+    core: Core
+    records: ReleaseRecords
+    deployments: Deployments
+    deploy: Callable[[Group, Collection[str]], object]
+    """Deploys a tree in which the apps with the given ids are rolled back."""
+
+    def is_member(self, app_id: str, release_id: str) -> bool:
+        """Return whether the app would be rolled back if this release failed."""
+        release = self.records.get(app_id).release
+        return release is not None and release.id == release_id and release.may_roll_back
+
+    def list_members(self, release_id: str) -> list[str]:
+        return [app_id for app_id in self.core.specs if self.is_member(app_id, release_id)]
+
+    def list_affected(self, id: str) -> list[str]:
+        """Return the apps of a deployment or a release. Raise UnknownDeploymentError if there are none."""
+        deployment = self.deployments.get(id)
+        if app_ids := sorted({*self.list_members(id), *(deployment.affected if deployment else ())}):
+            return app_ids
+        raise UnknownDeploymentError(id)
+
+    def plan_cancellation(self, id: str, *, wants_last_good: bool) -> tuple[Group, set[str]]:
+        """Return the tree that undoes a deployment or a release, and the ids of the apps that are rolled back.
+
+        An app without a release returns to its previous definition, unless `wants_last_good` is set. Raise
+        UnknownDeploymentError if there is nothing to undo.
+        """
+        root, deployment = self.core.root, self.deployments.get(id)
+        targets = {app_id: self._find_target(app_id) for app_id in self.list_members(id)}
+        reverted: Collection[str] = ()
+        if deployment:
+            root, reverted = revert_deployment(root, deployment, self.core.volume_sizes), deployment.affected
+
+        for app_id in reverted:
+            previous, present = find_spec(root, app_id), self.core.specs.get(app_id)
+            if previous is None or present is None:
+                continue
+
+            record, current = self.records.get(app_id), config_version(present)
+            only_scales = config_version(previous) == current
+            if record.open_release:
+                target = self._find_target(app_id)
+                if target and not (only_scales and config_version(target) == current):
+                    targets[app_id] = target
+            elif wants_last_good and previous.instances and not only_scales:
+                good = record.last_good
+                if good and good.configuration != current:
+                    targets[app_id] = self._adapt(self.records.get_definition(app_id, good), previous.instances)
+
+        restored = list(filter(None, targets.values()))
+        if not (deployment or restored):
+            raise UnknownDeploymentError(id)
+        for target in restored:
+            root = put(root, target)
+        return root, {*reverted, *(target.id for target in restored)}
+
+    def roll_back_after_failure(self, app_ids: Collection[str]) -> dict[str, str]:
+        """Roll these apps back. Return the reason for each app that must stay as it is, by id."""
+        root, notes = self.core.root, {}
+        for app_id in app_ids:
+            release, target = self.records.get(app_id).release, self._find_target(app_id)
+            if not (release and release.target):
+                notes[app_id] = "no earlier version has worked"
+            elif target is None:
+                notes[app_id] = "that would release its new volumes"
+            elif target.instances and (missing := list(self.core.secrets.violations(target))):
+                notes[app_id] = missing[0].message
+            else:
+                root = put(root, target)
+
+        restored = set(app_ids) - notes.keys()
+        try:
+            if restored:
+                self._require_free_names(root)
+                self.deploy(root, restored)
+        except ValidationError as error:
+            notes |= dict.fromkeys(restored, f"the earlier version is no longer valid: {error}")
+        except TooManyDeploymentsError:
+            notes |= dict.fromkeys(restored, "too many deployments are running")
+        return notes
+
+    def _find_target(self, app_id: str) -> RunSpec | None:
+        """Return the definition that undoes the app's release, or None if there is none."""
+        release = self.records.get(app_id).open_release
+        if release is None or release.target is None:
+            return None
+        return self._adapt(self.records.get_definition(app_id, release.target), release.target_instances)
+
+    def _adapt(self, earlier: RunSpec, instances: int) -> RunSpec | None:
+        """Return an earlier definition with this count and today's volumes, or None if it had no volumes yet."""
+        present = self.core.specs[earlier.id]
+        if present.resident and not earlier.resident:
+            return None
+        return with_instances(with_kept_volumes(earlier, present, self.core.volume_sizes(present)), instances)
+
+    def _require_free_names(self, new: Group) -> None:
+        """Raise ValidationError if another app has meanwhile taken a name that an earlier definition uses."""
+        conflicts = []
+        if self.core.has_ingress:
+            conflicts += find_ingress_conflicts(self.core.root, new, is_own=lambda _: True, has_ingress=True)
+        if self.core.has_names:
+            conflicts += find_dns_conflicts(self.core.root, new, is_own=lambda _: True)
+        if conflicts:
+            raise ValidationError(*conflicts)
