@@ -570,6 +570,34 @@ def test_a_bad_release_shows_new_and_old_instances_and_is_rolled_back(page: Page
     expect(page.locator(".timeline")).to_contain_text("Rolled back env.DB")
 
 
+def test_a_failed_edit_is_rolled_back_and_can_be_corrected(page: Page, marathon: Marathon) -> None:
+    command = 'test "$DB" != typo || { echo no such database >&2; exit 1; }; exec sleep 1000'
+    definition = {"id": "/till", **SMALL, "cmd": command, "env": {"DB": "one"}, "backoffSeconds": 0}
+    marathon.change("POST", "/v2/apps?stableSeconds=0", definition)
+    marathon.until_deployed()
+    (old,) = marathon.tasks("/till")
+
+    def deploy(database: str) -> None:
+        at(page, "/env").get_by_label("Value of variable 1").fill(database)
+        button(dialog(page), "Review the change").click()
+        button(dialog(page), "Deploy the change").click()
+
+    show(page, "/till")
+    button(page, "Edit").click()
+    deploy("typo")
+    failed = page.get_by_role("region", name="Failed release")
+    expect(failed).to_contain_text("was rolled back")
+    expect(failed).to_contain_text("/till keeps failing")
+    expect(failed).to_contain_text("no such database")
+    assert [task["id"] for task in marathon.tasks("/till")] == [old["id"]]
+
+    button(failed, "Edit the failed definition").click()
+    expect(at(page, "/env").get_by_label("Value of variable 1")).to_have_value("typo")
+    deploy("two")
+    expect(failed).to_have_count(0)
+    assert marathon.get("/v2/apps/till").json["app"]["env"] == {"DB": "two"}
+
+
 def test_problems_in_groups_are_on_top_and_an_unhealthy_app_is_never_green(page: Page, marathon: Marathon) -> None:
     check = {"protocol": "TCP", "portIndex": 0, "intervalSeconds": 1, "timeoutSeconds": 1, "gracePeriodSeconds": 0}
     post(marathon, "/deep/sick", portDefinitions=[HOST_PORT], healthChecks=[check | {"maxConsecutiveFailures": 0}])

@@ -1,7 +1,7 @@
 // Actions on apps, pods, tasks, groups and deployments, each with its confirmation.
 
 import { h, number } from "../ui.js";
-import { appPath, change, groupLink, linkTo, parent, podPath, read } from "./api.js";
+import { appPath, change, groupLink, linkTo, parent, podPath, read, withRollback } from "./api.js";
 import { ask, show } from "./dialog.js";
 import { definition } from "./definition.js";
 import { mark } from "./fields.js";
@@ -68,12 +68,13 @@ export async function resume(app, { id }) {
   scale(app, { id, instances: instances || 1 });
 }
 
-export function restart(app, { id, instances }) {
+export function restart(app, spec) {
+  const { id, instances } = spec;
   ask({
     title: `Restart ${id}?`,
     text: `Replaces ${number(instances)} ${instances === 1 ? "instance" : "instances"}, following the upgrade strategy.`,
     label: "Restart",
-    act: (force) => done(app, `Restarting ${id}.`, change("POST", `${appPath(id)}/restart`, { force })),
+    act: (force) => done(app, `Restarting ${id}.`, change("POST", `${appPath(id)}/restart`, { query: withRollback(spec), force })),
   });
 }
 
@@ -141,10 +142,10 @@ export async function applyVersion(app, { id, kind, spec }, other, words) {
     async act(force) {
       if (kind === "pod") {
         const { scaling } = await read(podPath(id));
-        await change("PUT", podPath(id), { body: { ...definition(other), scaling }, force });
+        await change("PUT", podPath(id), { body: { ...definition(other), scaling }, query: withRollback(other), force });
       } else {
         const { instances } = (await read(appPath(id))).app;
-        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false, imageOf: other.version }, force });
+        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false, imageOf: other.version, ...withRollback(other) }, force });
       }
       app.say(`Rolling ${id} back to ${words}.`);
       location.hash = linkTo({ id, kind });
@@ -201,18 +202,18 @@ export function rollBack(app, deployment) {
     title: created.length ? `Roll back and delete ${one ? created[0] : `${number(created.length)} apps`}?` : `Roll back ${kept.length === 1 ? kept[0] : `${number(kept.length)} apps`}?`,
     body: [
       created.length ? h("p", {}, "This deployment created ", h("strong", {}, created.join(", ")), `. Rolling it back deletes ${one ? "it" : "them"} and stops all ${one ? "its" : "their"} instances.`) : null,
-      kept.length ? h("p", {}, h("strong", {}, kept.join(", ")), `${kept.length === 1 ? " gets" : " get"} back the configuration and the number of instances from before this deployment.`) : null,
+      kept.length ? h("p", {}, h("strong", {}, kept.join(", ")), `${kept.length === 1 ? " gets" : " get"} back the last configuration that worked.`) : null,
     ],
     label: created.length ? "Roll back and delete" : "Roll back",
     kind: created.length ? "danger" : "primary",
-    act: () => done(app, `Rolling back ${affected.join(", ")}.`, change("DELETE", `v2/deployments/${deployment.id}`)),
+    act: () => done(app, `Rolling back ${affected.join(", ")}.`, change("DELETE", `v2/deployments/${deployment.id}`, { query: { stableSeconds: 0 } })),
   });
 }
 
 export function stop(app, deployment) {
   ask({
     title: "Stop this deployment?",
-    text: "Changes made so far stay in place.",
+    text: "The new configuration stays, and will not be rolled back. Old instances keep running unless new ones already work.",
     label: "Stop",
     kind: "danger",
     act: () => done(app, "Deployment stopped.", change("DELETE", `v2/deployments/${deployment.id}`, { force: true })),

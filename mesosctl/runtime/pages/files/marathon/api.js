@@ -4,7 +4,7 @@ import { address, reach } from "../ui.js";
 
 const BASE = "..";
 const LOCKED = 409;
-/** Keeps the old instances of an app without checks until the new ones work, as `mesosctl app apply` does. */
+/** Keeps the old instances until the new ones work, as `mesosctl app apply` does. */
 const STARTUP_CHECK = { stableSeconds: 5 };
 
 /** Marathon refuses the request. */
@@ -50,8 +50,17 @@ export function change(method, path, { query = {}, body, force = false } = {}) {
   return ask(method, path, { ...query, ...(mayReplaceInstances && STARTUP_CHECK), ...(force && { force }) }, body);
 }
 
+/** The query that makes Marathon roll a change of the app or pod `spec` back if its new instances fail. */
+export function withRollback(spec) {
+  const checks = spec.containers?.map((container) => container.healthCheck) ?? spec.healthChecks ?? [];
+  const graceSeconds = Math.max(0, ...checks.map((check) => check?.gracePeriodSeconds ?? 0));
+  // A URL that the labels make unservable is no failure, because the review of the change has shown it.
+  return { rollback: true, graceSeconds, allowUnserved: true };
+}
+
 export const appPath = (id) => `v2/apps${id}`;
 export const podPath = (id) => `v2/pods${id}`;
+export const versionsPath = ({ id, kind }) => (kind === "pod" ? `${podPath(id)}::versions` : `${appPath(id)}/versions`);
 
 /** The page's own addresses. */
 export const to = (...parts) => `#/${parts.map(encodeURIComponent).join("/")}`;

@@ -2,7 +2,7 @@
 // Nothing is sent before the user has seen Marathon's verdict.
 
 import { h } from "../ui.js";
-import { appPath, change, plain, podPath, read, Refused, to } from "./api.js";
+import { appPath, change, plain, podPath, read, Refused, to, withRollback } from "./api.js";
 import { show, STAY } from "./dialog.js";
 import { diff } from "./diff.js";
 import { listMistakes, place } from "./fields.js";
@@ -56,10 +56,16 @@ export const edit = (app, shown, group = "/") => editor(app, APP, shown, group);
 /** The same for a pod. */
 export const editPod = (app, shown, group = "/") => editor(app, POD, shown, group);
 
-function editor(app, kind, shown, group) {
+/** Edits an app or a pod, starting from `failed`, the definition of a release that was rolled back. Later scaling is kept. */
+export function editFailed(app, { kind, spec }, failed) {
+  const count = kind === "pod" ? { scaling: spec.scaling } : { instances: spec.instances };
+  editor(app, kind === "pod" ? POD : APP, spec, "/", { ...given(failed), ...count });
+}
+
+function editor(app, kind, shown, group, draft = null) {
   /** The definition without the user's changes. */
   let base = shown ? given(shown) : kind.fresh(group);
-  let definition = structuredClone(base);
+  let definition = structuredClone(draft ?? base);
   let version = shown?.version;
   let form = null;
   let asForm = kind.form;
@@ -185,7 +191,7 @@ function editor(app, kind, shown, group) {
 
     const id = shown?.id ?? `/${String(definition.id).replace(/^\/+|\/+$/g, "")}`;
     if (!(await reviewed(id))) return STAY;
-    if (shown) await change("PUT", kind.path(id), { body: definition, query: kind.query, force });
+    if (shown) await change("PUT", kind.path(id), { body: definition, query: { ...kind.query, ...withRollback(definition) }, force });
     else await change("POST", kind.list, { body: definition, force });
     app.say(shown ? `Deploying the new version of ${id}.` : `Deploying ${id}.`);
     if (shown) await app.again();
@@ -207,7 +213,7 @@ function editor(app, kind, shown, group) {
     act: save,
     wrong,
     ready: () => readable() && isAccepted(changes) && (Boolean(shown) || /[^/]$/.test(String(definition.id ?? ""))),
-    leave: () => (area.isConnected && unread.textContent) || !isEqual(definition, base) ? "You have unsaved changes." : true,
+    leave: () => (area.isConnected && unread.textContent) || !isEqual(definition, draft ?? base) ? "You have unsaved changes." : true,
   });
   panel.querySelector("input:not(:disabled), textarea")?.focus();
 }

@@ -2,12 +2,13 @@
 
 import { ago, h } from "../ui.js";
 import { resetDelay } from "./actions.js";
-import { linkTo, read } from "./api.js";
+import { linkTo, read, versionsPath } from "./api.js";
 import { deploymentTools, progress } from "./deployments.js";
+import { editFailed } from "./editor.js";
 import { lastChange, previousVersion } from "./history.js";
 import { mayChange } from "./login.js";
 import { printable } from "./logs.js";
-import { button, seconds, sentence, shortId, standing, status, tone } from "./parts.js";
+import { button, moment, seconds, sentence, shortId, standing, status, tone } from "./parts.js";
 import { obstacles } from "./queue.js";
 
 const TAIL_LINES = 10;
@@ -33,10 +34,14 @@ async function loadOutput(id, { taskId }) {
   }
 }
 
+const isFailedAndUndone = (release) => Boolean(release?.reason) && ["rolling-back", "rolled-back"].includes(release.state);
+
 /** What `trouble` shows beside the diagnosis. A healthy app needs no request. */
-export async function loadEvidence({ id, diagnosis: { failing, waiting, deploying } }) {
+export async function loadEvidence({ id, diagnosis: { failing, waiting, deploying, release } }) {
+  const isToBlame = isFailedAndUndone(release) && release.failedApp === id;
+  const culprit = failing ?? (isToBlame && release.symptom?.taskId ? release.symptom : null);
   const [output, offers, deployment] = await Promise.all([
-    failing && loadOutput(id, failing),
+    culprit && loadOutput(id, culprit),
     waiting && read("v2/queue", { embed: "lastUnusedOffers" }).then(({ queue }) => queue.find((each) => (each.app ?? each.pod).id === id)?.lastUnusedOffers),
     deploying && read("v2/deployments").then((all) => all.find((each) => each.id === deploying.id)),
   ]);
@@ -47,11 +52,49 @@ function crashOutput(subject) {
   const { diagnosis: { failing }, evidence: { output } } = subject;
   if (output.error) return h("p", { class: "quiet" }, `${sentence(failing.ending)}. ${output.error}.`);
   const source = [shortId(failing.instance), failing.container].filter(Boolean).join("/");
-  return output.ends.map(({ file, text }) => h("figure", { class: "output" },
+  return outputFigures(subject, failing.taskId, `of ${source} on ${failing.host}, `, failing.at);
+}
+
+/** The end of each log file of a task. `origin` continues the caption after the file's name, and `at` is a time. */
+function outputFigures(subject, taskId, origin, at) {
+  return subject.evidence.output.ends.map(({ file, text }) => h("figure", { class: "output" },
     h("figcaption", {},
-      h("span", {}, `${file} of ${source} on ${failing.host}, `, ago(seconds(failing.at))),
-      h("a", { href: linkTo(subject, "logs", { instance: failing.taskId, file }) }, "Full log")),
+      h("span", {}, `${file} ${origin}`, at ? ago(seconds(at)) : null),
+      h("a", { href: linkTo(subject, "logs", { instance: taskId, file }) }, "Full log")),
     h("pre", {}, text || "There is no output.")));
+}
+
+async function openFailedDefinition(app, subject) {
+  try {
+    editFailed(app, subject, await read(`${versionsPath(subject)}/${subject.diagnosis.release.version}`));
+  } catch (error) {
+    app.complain(error.message);
+  }
+}
+
+/** Why the latest release was rolled back. The card stays until the next release. */
+function failedRelease(app, subject) {
+  const { id, diagnosis: { release }, evidence: { output } } = subject;
+  const { taskId, host, fix } = release.symptom ?? {};
+  const outcome = release.state === "rolled-back" ? "was rolled back" : "is being rolled back";
+  return h("section", { class: "card problem wait", "aria-label": "Failed release" },
+    h("div", { class: "head" },
+      h("h3", {}, `The change of ${moment(release.version)} failed, and ${outcome}`),
+      h("div", { class: "tools" },
+        h("a", { href: linkTo(subject, "configuration", { against: release.version }) }, "Compare"),
+        mayChange(id) ? button("Edit the failed definition", "edit-failed", () => openFailedDefinition(app, subject)) : null)),
+    h("p", {}, `Reason: ${release.failedApp} ${release.reason}`),
+    fix ? h("p", { class: "quiet" }, `${sentence(fix)}.`) : null,
+    taskId && output?.taskId === taskId ? outputFigures(subject, taskId, `of the failed instance on ${host}`) : null);
+}
+
+function stoppedRelease(subject) {
+  const { rollbackVersion } = subject.diagnosis.release;
+  return h("section", { class: "card wait", "aria-label": "Stopped release" },
+    h("div", { class: "head" },
+      h("h3", {}, "The last deployment was stopped"),
+      rollbackVersion ? h("a", { href: linkTo(subject, "configuration", { against: rollbackVersion }) }, "Last version that worked") : null),
+    h("p", {}, "Old instances are still running. If one exits, its replacement gets the new configuration."));
 }
 
 function problem(app, subject) {
@@ -73,11 +116,12 @@ function problem(app, subject) {
 }
 
 function rollout(app, { diagnosis, evidence: { deployment }, events }) {
-  const { deploying } = diagnosis;
+  const { deploying, release } = diagnosis;
+  const isMove = release?.move && release.deployment === deploying.id;
   const change = lastChange(events);
   return h("section", { class: "card busy", "aria-label": "Deployment" },
     h("div", { class: "head" },
-      h("h3", {}, h("a", { href: `#/deployments?id=${deploying.id}` }, "Deployment"), " ", deploying.stuck ? status("stuck") : null),
+      h("h3", {}, h("a", { href: `#/deployments?id=${deploying.id}` }, isMove ? "Deployment for a drain" : "Deployment"), " ", deploying.stuck ? status("stuck") : null),
       deployment ? deploymentTools(app, deployment, deploying.stuck) : null),
     change?.deployment === deploying.id ? h("p", {}, sentence(change.message), h("span", { class: "quiet" }, change.by ? ` by ${change.by}, ` : ", ", ago(seconds(change.time)))) : null,
     progress(diagnosis),
@@ -86,6 +130,12 @@ function rollout(app, { diagnosis, evidence: { deployment }, events }) {
 
 /** `subject` has the `evidence` of `loadEvidence`, and its `events`. */
 export function trouble(app, subject) {
-  const cards = [standing(subject.diagnosis).message && problem(app, subject), subject.diagnosis.deploying && rollout(app, subject)].filter(Boolean);
+  const { deploying, release, instances } = subject.diagnosis;
+  const cards = [
+    standing(subject.diagnosis).message && problem(app, subject),
+    isFailedAndUndone(release) && failedRelease(app, subject),
+    release?.state === "stopped" && instances.old && stoppedRelease(subject),
+    deploying && rollout(app, subject),
+  ].filter(Boolean);
   return cards.length ? h("div", { class: "trouble" }, cards) : null;
 }

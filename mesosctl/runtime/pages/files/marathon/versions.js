@@ -2,14 +2,14 @@
 
 import { h } from "../ui.js";
 import { applyVersion } from "./actions.js";
-import { appPath, linkTo, podPath, read } from "./api.js";
+import { linkTo, read, versionsPath } from "./api.js";
 import { diff, lines } from "./diff.js";
 import { loadEvents, makesVersion } from "./history.js";
 import { mayChange } from "./login.js";
 import { button, moment, sentence } from "./parts.js";
 
 export async function loadVersions({ id, kind }, app) {
-  const path = kind === "pod" ? `${podPath(id)}::versions` : `${appPath(id)}/versions`;
+  const path = versionsPath({ id, kind });
   const [listed, events] = await Promise.all([read(path), loadEvents(id)]);
   const known = (listed.versions ?? listed).sort().reverse();
   const against = app.parameters.get("against");
