@@ -127,6 +127,8 @@ class DeploymentAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     current_actions: tuple[ActionAnswer, ...] = ()
     current_step: int = 0
     total_steps: int = 0
+    is_move: bool = msgspec.field(name="move", default=False)
+    """Whether the deployment starts the replacements for a drain."""
 
     @property
     def affected(self) -> tuple[str, ...]:

@@ -38,7 +38,7 @@ from mesosctl.clients.answers import (
 from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, make_marathon_error
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers import ports, verdict
-from mesosctl.shared.marathon_model.answers.ports import TaskListener
+from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability, TaskListener
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
 from mesosctl.support.frozen import frozen
@@ -49,6 +49,8 @@ Json = dict[str, Any]
 
 APP_STATE_PARTS = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
 """The values of the query parameter `embed` that make Marathon include an app's state in its response."""
+ROLLBACK_CHECK = StartupCheck(stable_seconds=0, allows_unserved=True)
+"""The check for returning to a version that has worked. Its instances must listen, but need no second trial."""
 
 
 @frozen()
@@ -215,6 +217,14 @@ class MarathonClient:
         port_list = self._get_if_supported(ports.PortList, ports.PATH, id)
         return port_list.ports if port_list else ()
 
+    def availability(self, id: str) -> Sequence[InstanceAvailability] | None:
+        """Return whether each instance of an app or a pod works.
+
+        Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.9.
+        """
+        port_list = self._get_if_supported(ports.PortList, ports.PATH, id, instances="true")
+        return port_list.instances if port_list else None
+
     def listeners(self, id: str, instance: str) -> Sequence[TaskListener] | None:
         """Return the TCP sockets on which one instance of an app or a pod listens, or None if that is unknown.
 
@@ -245,9 +255,9 @@ class MarathonClient:
             return None
         return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
 
-    def create(self, definition: Spec, *, force: bool = False) -> Deployment:
+    def create(self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None) -> Deployment:
         """Create an app. Raises Exists if its id is taken."""
-        return self._request_change("POST", "/v2/apps", definition, {"force": force})
+        return self._request_change("POST", "/v2/apps", definition, {"force": force}, check)
 
     def update(
         self,
@@ -282,7 +292,7 @@ class MarathonClient:
 
         Apps and pods that the cancelled deployment has created are destroyed.
         """
-        return self._request_change("DELETE", f"/v2/deployments/{quote(deployment)}", None, {})
+        return self._request_change("DELETE", f"/v2/deployments/{quote(deployment)}", None, {}, ROLLBACK_CHECK)
 
     def abandon(self, deployment: str) -> None:
         """End a deployment, and leave its definitions and instances as they are. Raises NotFound."""
@@ -313,9 +323,9 @@ class MarathonClient:
         """Kill tasks or instances, and give up their volumes. New instances replace them."""
         self._send_request("POST", "/v2/tasks/delete", {"ids": list(ids)}, {"wipe": "true"})
 
-    def create_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
+    def create_pod(self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None) -> Deployment:
         """Create a pod. Raises Exists if its id is taken."""
-        return self._request_change("POST", "/v2/pods", definition, {"force": force})
+        return self._request_change("POST", "/v2/pods", definition, {"force": force}, check)
 
     def destroy_pod(self, id: str, *, force: bool = False) -> Deployment:
         return self._request_change("DELETE", f"/v2/pods{_quote_id(id)}", None, {"force": force})
@@ -381,10 +391,10 @@ class MarathonClient:
     def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
         return decode_answer(self._parse_json(self._send_request("GET", path, query=query)), kind, self.url)
 
-    def _get_if_supported(self, kind: type[Struct], path: str, id: str) -> Struct | None:
+    def _get_if_supported(self, kind: type[Struct], path: str, id: str, **query: str) -> Struct | None:
         """GET a route for one app or pod, or return None if this Marathon does not have the route."""
         try:
-            return self._get(kind, path, {"id": id})
+            return self._get(kind, path, {"id": id, **query})
         # An old Marathon of mesosctl answers 403 instead of 404 for an unknown route, unless the user is an admin.
         except (NotFound, Forbidden):
             return None

@@ -222,6 +222,18 @@ def versions(marathon: MarathonClient, spec: Spec) -> list[str]:
     return (marathon.pod_versions if is_pod(spec) else marathon.versions)(spec["id"])
 
 
+def health_checks_of(spec: Spec) -> list[Spec]:
+    if is_pod(spec):
+        return [container["healthCheck"] for container in spec["containers"] if container.get("healthCheck")]
+    return list(spec.get("healthChecks") or ())
+
+
+def find_longest_grace(*definitions: Spec) -> float:
+    """Return the longest grace period that a health check of these apps and pods states, or 0."""
+    checks = (check for definition in definitions for check in health_checks_of(definition))
+    return max((check.get("gracePeriodSeconds") or 0 for check in checks), default=0)
+
+
 def fetch_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
     """Return the definition that an app or a pod had in a version. Raises NotFound."""
     return (marathon.pod_at if is_pod(spec) else marathon.app_at)(spec["id"], version)

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from mesosctl.clients.answers import AppOrPod, DeclinedOffers, DeploymentAnswer, QueueAnswer, Spec
 from mesosctl.errors import UsageError
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, ReleaseStatus
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.status import (
     AppAnswer,
@@ -261,6 +261,16 @@ class AppState:
     def is_scaling(self) -> bool:
         """Whether the app is being deployed, and the deployments change only its number of instances."""
         return bool(self.actions) and all(action.startswith("Scale") for action in self.actions)
+
+    @property
+    def release(self) -> ReleaseStatus | None:
+        """The app's latest release, if the leading Marathon keeps a record of it."""
+        return self.diagnosis.release if self.diagnosis else None
+
+    @property
+    def is_release_undone(self) -> bool:
+        """Whether the app's latest release is being rolled back, or has been."""
+        return self.release is not None and self.release.state in (ReleaseState.ROLLING_BACK, ReleaseState.ROLLED_BACK)
 
     @property
     def waits_for(self) -> str:

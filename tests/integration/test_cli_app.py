@@ -8,7 +8,7 @@ import pty
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -155,6 +155,7 @@ def test_shows_why_an_app_is_waiting(cli: Cli) -> None:
     told = cli("wait", "stuck", "--timeout", "1", code=ExitCode.FAILED)
     assert "an instance is waiting: the constraint " in told
     assert " matches 0 of 1 agent" in told
+    assert "has failed" not in told
     assert cli("list").splitlines()[1].split()[:2] == ["/stuck", "waiting"]
 
     told = cli("scale", "stuck", "2", code=ExitCode.REFUSED)
@@ -210,6 +211,30 @@ def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None
         ("changed", ["cmd"], "ops", True),
         ("created", [], "ops", False),
     ]
+
+
+def test_marathon_rolls_back_for_a_cancelled_job_and_its_repetition_reports_that(cli: Cli) -> None:
+    cli("run", "-", given=sleeper("job"))
+    (task,) = cli.get("/v2/apps/job/tasks")["tasks"]
+    file, may_crash = cli.folder / "job.json", cli.folder / "may-crash"
+    command = f"until [ -e {may_crash} ]; do sleep 0.1; done; exit 3"
+    file.write_text(json.dumps(sleeper("job", cmd=command, backoffSeconds=0)))
+
+    def apply_and(act: Callable[[subprocess.Popen[str]], None], code: ExitCode) -> str:
+        with cli.start(
+            "apply", str(file), "--stable", "100", stdout=subprocess.PIPE, stderr=subprocess.PIPE
+        ) as applying:
+            assert applying.stdout
+            assert any("1 old" in line for line in applying.stdout)
+            act(applying)
+            told = applying.communicate(timeout=WAIT_SECONDS)[1]
+        assert applying.returncode == code, told
+        return told
+
+    assert "Marathon will roll back /job" in apply_and(subprocess.Popen.terminate, ExitCode.INTERRUPTED)
+    assert "/job is rolled back: 1 of 1 running" in apply_and(lambda _: may_crash.touch(), ExitCode.FAILED)
+    assert "failed, and was rolled back: /job keeps failing" in cli("show", "job")
+    assert [each["id"] for each in cli.get("/v2/apps/job/tasks")["tasks"]] == [task["id"]]
 
 
 def test_errors_name_their_fields(cli: Cli) -> None:

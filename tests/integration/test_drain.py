@@ -199,11 +199,12 @@ def start_app_whose_replacement_hangs(operator):
 def test_a_failed_release_does_not_let_a_stuck_drain_kill_the_instance_that_serves(operator):
     old, may_listen = start_app_whose_replacement_hangs(operator)
     operator("drain a1 -y --timeout 3", ExitCode.FAILED)
+    assert "a drain is moving /web" in operator("app restart web", ExitCode.REFUSED)["error"]["message"]
     operator("app restart web --force --stable 1 --timeout 10", ExitCode.FAILED)
     operator.marathon.until_deployed()
 
     failed = operator("drain a1 -y --timeout 3", ExitCode.FAILED)
-    assert "has not opened the port" in failed["error"]["message"]
+    assert "the port $PORT0 refuses connections" in failed["error"]["message"]
     assert old in operator.running()
 
     may_listen.touch()

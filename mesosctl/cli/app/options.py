@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.cli.common import dry_run_option, mark_default_timeout, quiet_option
+from mesosctl.cli.common import dry_run_option, mark_default_timeout, quiet_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
 from mesosctl.operations.apps.tracking import WaitOptions
 
@@ -71,6 +71,8 @@ def waiting_options(function: Function) -> Function:
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
+        # A cancelled pipeline should learn what becomes of its deployment.
+        treat_termination_as_interrupt()
         wait_values = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
         return function(*args, options=WaitOptions(**wait_values), **kwargs)
 

@@ -29,7 +29,7 @@ from mesosctl.operations.apps.rollback import AppRollbackPlan, CancelDeployment,
 from mesosctl.operations.apps.tracking import WaitOptions
 
 _EFFECTS_OF_CANCELLING = {
-    ChangeKind.ROLLBACK: "be rolled back to its previous definition and number of instances",
+    ChangeKind.ROLLBACK: "be rolled back, and keep its old instances that still run",
     ChangeKind.CANCEL: "keep the new definition; old instances will run until they exit or are restarted",
     ChangeKind.DESTROY: "be destroyed, because this deployment created it",
 }

@@ -17,6 +17,7 @@ from mesosctl.cli.output.app_access import format_access, format_access_warnings
 from mesosctl.cli.output.times import format_age, format_ago
 from mesosctl.cli.screen import echo, format_yaml, render
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.deployments import describe_setback
 from mesosctl.inspection.apps.details import AppDetails, fetch_details, fetch_stored_version, list_version_names
 from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
 
@@ -112,7 +113,10 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
     # same text, and is then omitted.
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
-        echo(f"deployment {id}{progress}", escape=True)
+        is_move = state.release and state.release.is_move and state.release.deployment == id
+        echo(f"deployment {id}{', for a drain' if is_move else ''}{progress}", escape=True)
+    if setback := describe_setback(state):
+        echo(setback, escape=True, colour="yellow")
 
     # Decide whether `state.cause` explains why instances are waiting to be launched, or describes another problem. Only
     # the Marathon that ships with mesosctl reports a `diagnosis` of other problems. Without a diagnosis, the cause can

@@ -6,13 +6,16 @@ with `force`. Commands such as `mesosctl app destroy` use this module to plan su
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
-from mesosctl.clients.marathon import MarathonClient, absolute
+from mesosctl.clients.errors import Locked
+from mesosctl.clients.marathon import Deployment, MarathonClient, absolute
+from mesosctl.clients.state import AppState
 from mesosctl.errors import RefusedError
 from mesosctl.inspection.apps.waiting import fetch_app_states
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.support.frozen import frozen
 
 
@@ -32,6 +35,52 @@ class RunningDeployment:
 def list_in_progress(marathon: MarathonClient, ids: Collection[str]) -> list[DeploymentAnswer]:
     """Return the deployments that are changing any of these apps and pods."""
     return [deployment for deployment in marathon.deployments() if set(deployment.affected).intersection(ids)]
+
+
+def list_unfinished_releases(apps: Iterable[AppState]) -> list[Deployment]:
+    """Return the deployment that began each release which has neither succeeded nor been undone.
+
+    The deployment itself may be over, or may have been replaced by scaling.
+    """
+    unfinished = {}
+    for app in apps:
+        if not (release := app.release) or release.is_move:
+            continue
+        is_stopped_halfway = (
+            release.state == ReleaseState.STOPPED and app.running < app.desired_instances and app.outdated
+        )
+        if release.state in (ReleaseState.DEPLOYING, ReleaseState.FAILED) or is_stopped_halfway:
+            unfinished[release.id] = Deployment(release.id, release.version)
+    return list(unfinished.values())
+
+
+def describe_setback(app: AppState) -> str:
+    """Return what became of the app's latest release if it has failed or was stopped, and otherwise ""."""
+    if not (release := app.release) or release.is_move:
+        return ""
+    subject = f"the release of version {release.version}"
+    if release.state == ReleaseState.STOPPED:
+        return f"{subject} was stopped before it had replaced all instances" if app.outdated else ""
+
+    outcomes: dict[str, str] = {
+        ReleaseState.FAILED: f"was not rolled back ({release.note})" if release.note else "stays in place",
+        ReleaseState.ROLLING_BACK: "is being rolled back",
+        ReleaseState.ROLLED_BACK: "was rolled back",
+    }
+    if release.reason and release.state in outcomes:
+        return f"{subject} failed, and {outcomes[release.state]}: {release.failed_app} {release.reason}"
+    return ""
+
+
+def explain_lock_by_drain(marathon: MarathonClient, ids: Collection[str]) -> Locked | None:
+    """Return the refusal of a change if one of the blocking deployments, `ids`, belongs to a drain."""
+    for deployment in marathon.deployments():
+        if deployment.id in ids and deployment.is_move:
+            return Locked(
+                f"a drain is moving {', '.join(deployment.affected)}, with the deployment {deployment.id}",
+                fix="let the drain finish, or cancel it with `mesosctl undrain HOST`; `mesosctl nodes` shows the host",
+            )
+    return None
 
 
 def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:

@@ -21,6 +21,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import FieldChange, list_differences, mask_secrets
 from mesosctl.inspection.apps.kept_volumes import add_volumes_of_failed_release, has_larger_volumes
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.frozen import frozen
 
@@ -28,6 +29,7 @@ CHANGES = ("created", "changed", "scaled", "restarted", "rolled-back")
 """The kinds of events that create a version."""
 _FAILURES = ("crashed", "unhealthy", "cancelled")
 """The kinds of events that mark a version as failed."""
+_UNFINISHED = (ReleaseState.DEPLOYING, ReleaseState.FAILED, ReleaseState.STOPPED)
 
 
 @frozen(kw_only=True)
@@ -89,6 +91,11 @@ class VersionHistory:
         """The names of the versions, the newest first."""
         self.events = marathon.history(self.id)
 
+        diagnosis = present.answer.diagnosis
+        self.last_good = diagnosis.last_good if diagnosis else ""
+        """The last version that worked, or "" if Marathon does not know it."""
+        self._release = diagnosis.release if diagnosis else None
+
         self.failed = self._find_versions_with_events(*_FAILURES)
         """The versions whose instances have crashed or were unhealthy, or whose deployment was cancelled."""
         failure = present.answer.last_task_failure if isinstance(present.answer, AppAnswer) else None
@@ -103,6 +110,10 @@ class VersionHistory:
         if version not in self._definitions:
             self._definitions[version] = specs.fetch_version(self._marathon, self._present, version)
         return self._definitions[version]
+
+    def have_same_definition(self, first: str, second: str) -> bool:
+        """Return whether two versions differ at most in the number of instances."""
+        return _is_same_except_instances(self.fetch_definition(first), self.fetch_definition(second))
 
     def describe_versions(self, limit: int) -> Iterator[SpecVersion]:
         """Yield the latest `limit` versions, the newest first, each compared with the version before it."""
@@ -155,6 +166,12 @@ class VersionHistory:
         undone. For example, suppose that the app had the definitions A, B, C and now B again. The result is C if C
         worked, and A if C failed.
         """
+        # While a release has not succeeded, Marathon knows what worked before it, however many attempts lie between.
+        release = self._release
+        last_good = release.rollback_version if release and release.state in _UNFINISHED else ""
+        if last_good and not _is_same_except_instances(self._present, self.fetch_definition(last_good)):
+            return last_good
+
         # Ignore the versions from before the app was created. They belong to a destroyed app with the same id.
         created_at = max(self._find_versions_with_events("created"), default="")
         never_worked: list[Spec] = []

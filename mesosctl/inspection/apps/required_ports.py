@@ -1,40 +1,33 @@
-"""Decides which ports of an app must accept connections before its release (deployment) counts as successful.
+"""Finds the closed ports that a command waits for, beyond those that Marathon itself requires of a release.
 
-Three kinds of ports are required: ports that were open before the release, ports that have a virtual IP (VIP), and the
-port that the user has passed to `app run --port`. A command that deploys an app keeps waiting while a required port is
-closed.
-
-Marathon tests the ports, so the machine that runs the command needs no connection to the agents. But the command itself
-remembers which ports were open before the release, because Marathon would forget that if its leader changed.
-
-Only mesosctl's own Marathon reports the state of ports, from version 0.5 on. With any other Marathon, no port is
-required.
+Marathon tests the ports, so the machine that runs the command needs no connection to the agents. Only mesosctl's own
+Marathon reports them, from version 0.5 on. With any other Marathon, no port is required.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
-from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState, find_successor_port
-from mesosctl.support.polling import wait_until
+from mesosctl.inspection.apps.earlier_marathons import PortsBeforeRelease
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
+from mesosctl.shared.marathon_model.answers.ports import AppPort, Availability, PortState
+from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.transport import TransportError
 
-_PROBE_SECONDS = 3.0
-"""How long to wait until Marathon has tested each port once. This is longer than the timeout of one test."""
 _UNKNOWN_PORT = AppPort(index=0, state=PortState.PENDING)
 """A placeholder for ports whose state Marathon has not reported yet."""
 
 
 class RequiredPorts:
-    """Remembers the ports of some apps before a release, and afterwards lists the required ports that are closed."""
+    """Requires the ports that have a virtual IP (VIP), and the port that the user has passed to `app run --port`."""
 
     def __init__(self, marathon: MarathonClient) -> None:
         self._marathon = marathon
-        self._before: dict[str, Sequence[AppPort]] = {}
-        """The ports of each app before the release, by app id."""
+        self.before = PortsBeforeRelease(marathon)
+        """Further required ports, in case the leader keeps no record of the release."""
         self._latest: dict[str, tuple[AppState, Sequence[AppPort]]] = {}
         """The ports that Marathon reported last, with the app's state at that time, by app id."""
         self._required_by_user: set[tuple[str, int]] = set()
@@ -43,17 +36,6 @@ class RequiredPorts:
     def require_port(self, id: str, container_port: int) -> None:
         """Require a port of the app `id`, because the user has said that the app's container listens on it."""
         self._required_by_user.add((id, container_port))
-
-    def record_open_ports(self, ids: Collection[str]) -> None:
-        """Record which ports of these apps and pods are open. Call this before the release is sent."""
-
-        def poll_ports() -> bool:
-            for id in ids:
-                if _is_pending(self._before.get(id, [_UNKNOWN_PORT])):
-                    self._before[id] = self._marathon.ports(id)
-            return not any(map(_is_pending, self._before.values()))
-
-        wait_until(poll_ports, timeout=_PROBE_SECONDS, interval=0.05)
 
     def list_awaited_ports(self, app: AppState) -> list[AppPort]:
         """Return the app's required ports that are closed, or that Marathon has not tested yet.
@@ -69,8 +51,7 @@ class RequiredPorts:
         except (TransportError, Unavailable):
             return [_UNKNOWN_PORT]
 
-        before = self._before.get(app.id, ())
-        previously_open = [find_successor_port(port, before, ports) for port in before if port.state == PortState.OPEN]
+        previously_open = [] if app.release else self.before.select_successors(app.id, ports)
         demanded = [port for port in ports if (app.id, port.container_port) in self._required_by_user]
         required = (port for port in ports if port.has_vip or port in previously_open or port in demanded)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
@@ -97,5 +78,41 @@ class RequiredPorts:
         return ports
 
 
-def _is_pending(ports: Sequence[AppPort]) -> bool:
-    return any(port.state == PortState.PENDING for port in ports)
+class NewInstancePorts:
+    """Requires the ports of the instances that scaling or a kill starts. `before` is the app before that change."""
+
+    def __init__(self, marathon: MarathonClient, before: AppState) -> None:
+        self._marathon = marathon
+        self._earlier_tasks = {instance.task for instance in before.instances}
+        self._awaited: list[AppPort] = []
+        self.standbys: list[Symptom] = []
+        """The closed ports on which another instance listens. They get their time to open, but are no failure."""
+        self.closed: list[Symptom] = []
+        """The other closed ports."""
+
+    def update(self, app: AppState, *, is_last_poll: bool) -> None:
+        """Ask Marathon about the app's new instances. At the last poll, only a port in `closed` is still awaited."""
+        self._awaited, self.standbys, self.closed = [], [], []
+        try:
+            instances = self._marathon.availability(app.id) or ()
+        except (TransportError, Unavailable):
+            self._awaited.append(_UNKNOWN_PORT)
+            return
+
+        for instance in instances:
+            if instance.id in self._earlier_tasks:
+                continue
+            if instance.symptom and instance.may_be_standby:
+                self.standbys.append(instance.symptom)
+                is_awaited = not (is_last_poll or find_release_failure([instance.symptom]))
+            elif instance.symptom:
+                self.closed.append(instance.symptom)
+                is_awaited = True
+            else:
+                is_awaited = instance.state not in (Availability.READY, Availability.AVAILABLE) and not is_last_poll
+            if is_awaited:
+                self._awaited.append(AppPort(index=0, state=PortState.PENDING, symptom=instance.symptom))
+
+    def list_awaited_ports(self, app: AppState) -> list[AppPort]:
+        """Return the ports that are still worth waiting for, as of the latest `update`."""
+        return self._awaited

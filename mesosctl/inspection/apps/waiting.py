@@ -20,7 +20,7 @@ from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.causes.cause import Cause
 from mesosctl.inspection.apps.download_watch import DownloadWatch
-from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.support.default_timeout import DefaultTimeout
@@ -34,6 +34,8 @@ UNREADY_GRACE_SECONDS = 10.0
 
 The delay gives Marathon time to restart an instance that has just failed.
 """
+_CHECKS = (WaitsFor.PORT, WaitsFor.STABLE, WaitsFor.READINESS_CHECK)
+"""What a deployment may wait for although the app's instances run and are healthy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +59,21 @@ class Snapshot:
     """Why Marathon did not respond, or "" if it did. After an outage, the other fields have the last known state."""
     seconds_left: float = math.inf
     """The time until the wait times out."""
+    releases: Mapping[str, ReleaseStatus] = field(default_factory=dict)
+    """Marathon's record of the awaited release, by app id. An app is missing if the leader does not judge it."""
+    replaced: tuple[str, ...] = ()
+    """The apps that someone else has changed or destroyed during the wait."""
+
+    @property
+    def open_releases(self) -> list[ReleaseStatus]:
+        """The awaited releases that have neither succeeded nor been stopped."""
+        closed = (ReleaseState.SUCCEEDED, ReleaseState.STOPPED)
+        return [release for release in self.releases.values() if release.state not in closed]
+
+    @property
+    def undone(self) -> list[str]:
+        """The apps whose awaited release Marathon is rolling back, or has rolled back."""
+        return [id for id in self.releases if self.apps[id].is_release_undone]
 
     @property
     def tasks(self) -> set[str]:
@@ -142,6 +159,8 @@ class WaitGoal:
     """If true, wait until the apps no longer exist."""
     stable_seconds: float = 0.0
     """If not 0, wait until the same tasks have stayed ready for this many seconds, without a crash."""
+    trusts_trial: bool = False
+    """Whether the release has asked Marathon for `stable_seconds`, so that its success ends the wait."""
     counts_uptime: bool = False
     """Whether the time for which the tasks ran before the wait began counts towards `stable_seconds`."""
     is_patient: bool = False
@@ -187,12 +206,13 @@ def watch_deployments(
         snapshot = poller.take_snapshot()
         if isinstance(timeout, DefaultTimeout) and downloads.has_advanced(snapshot.apps.values()):
             deadline = clock() + timeout
-        yield replace(snapshot, seconds_left=deadline - clock())
+        seconds_left = deadline - clock()
+        yield replace(snapshot, seconds_left=seconds_left)
 
         has_ended = not snapshot.outage and not poller.is_deploying
         if has_ended:
             poller.check_not_replaced(snapshot)
-        is_ready = has_ended and poller.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.killed_tasks)
+        is_ready = has_ended and _has_reached_state(snapshot, ids, goal)
 
         # The time for which Marathon keeps the old instances counts too, so that nobody waits for it twice.
         is_up = is_ready or (not snapshot.outage and all(map(_has_all_new_instances, snapshot.apps.values())))
@@ -201,17 +221,27 @@ def watch_deployments(
         # measure for how long the apps have been unready since the deployments ended.
         ready_seconds = ready_stopwatch.measure(snapshot.new_tasks if is_up else None)
         unready_seconds = unready_stopwatch.measure(True if has_ended and not is_ready else None)
-        is_late = clock() >= deadline
+
+        # A release whose new instances are all up may finish its trial, because the old ones stop only afterwards.
+        is_on_trial = bool(snapshot.releases) and is_up and not (is_ready or goal.is_patient)
+        is_late = seconds_left + (min(goal.stable_seconds, timeout) if is_on_trial else 0.0) <= 0
 
         if goal.counts_uptime:
             ready_seconds = max(ready_seconds, snapshot.uptime)
         # Old instances remain after a deployment only if it was cancelled without a rollback. They will not go away.
         may_recover = goal.is_patient and not any(app.outdated for app in snapshot.apps.values())
 
+        if snapshot.open_releases:
+            is_steady = is_late and all(release.state != ReleaseState.FAILED for release in snapshot.open_releases)
+        else:
+            succeeded = sum(release.state == ReleaseState.SUCCEEDED for release in snapshot.releases.values())
+            has_passed_trial = goal.trusts_trial and succeeded == len(snapshot.apps)
+            is_steady = is_late or has_passed_trial or ready_seconds >= goal.stable_seconds
+
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
-        if is_ready and _meets_rest_of_goal(snapshot, goal, is_steady=is_late or ready_seconds >= goal.stable_seconds):
+        if is_ready and is_steady and _meets_rest_of_goal(snapshot, goal):
             return
-        if deployments and unready_seconds > UNREADY_GRACE_SECONDS and not may_recover:
+        if deployments and unready_seconds > UNREADY_GRACE_SECONDS and not (may_recover or snapshot.open_releases):
             raise DeploymentError(
                 f"{_describe_deployments(deployments)} has ended, but {_describe_shortfall(snapshot, ids, goal)}"
             )
@@ -220,15 +250,28 @@ def watch_deployments(
         sleep(POLL_SECONDS)
 
 
-def _meets_rest_of_goal(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
+def _has_reached_state(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> bool:
+    """Return whether all the apps are ready. When waiting for their destruction, return whether all are gone."""
+    if goal.until_destroyed:
+        return not snapshot.apps
+    if any(id not in snapshot.apps for id in ids):
+        return False
+    if goal.killed_tasks:
+        # Old instances count too, because those of a stopped release stay.
+        are_complete = all(app.ready or app.ready_count >= app.desired_instances for app in snapshot.apps.values())
+        return are_complete and snapshot.tasks.isdisjoint(goal.killed_tasks)
+    return all(app.ready for app in snapshot.apps.values())
+
+
+def _meets_rest_of_goal(snapshot: Snapshot, goal: WaitGoal) -> bool:
     """Return whether the apps, which are already ready, also meet the other conditions of `goal`.
 
-    Their URLs must be served and their ports open. If the goal requires it, the apps must also be steady.
+    Their URLs must be served and their ports open. If they have to be stable, none may be in a crash loop.
     """
     apps = snapshot.apps.values()
     if any(goal.list_awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
-    return not goal.stable_seconds or (is_steady and not any(app.crash_loop for app in apps))
+    return not goal.stable_seconds or not any(app.crash_loop for app in apps)
 
 
 def _has_all_new_instances(app: AppState) -> bool:
@@ -264,7 +307,9 @@ class _Poller:
         self._deployments = deployments
         self._awaits_destruction = gone
         self._versions: dict[str, str] | None = None
-        """The version of each app at the first successful poll."""
+        """The version that each app is expected to have, from the first successful poll on."""
+        self._followed_releases = {deployment.id for deployment in deployments}
+        """The ids of the awaited releases, and of those whose rollback is awaited."""
         begun = min((deployment.version for deployment in deployments), default="")
         self._last = Snapshot(apps={}, begun=begun)
         self.is_deploying = True
@@ -282,6 +327,9 @@ class _Poller:
 
         if self._versions is None:
             self._versions = {id: app.version for id, app in apps.items()}
+            for app in apps.values():
+                if app.release and app.release.state == ReleaseState.ROLLING_BACK:
+                    self._followed_releases.add(app.release.id)
 
         if not self._deployments:
             self.is_deploying = any(app.deployments for app in apps.values())
@@ -289,29 +337,38 @@ class _Poller:
             return self._last
 
         awaited_ids = {deployment.id for deployment in self._deployments}
+        releases = {id: app.release for id, app in apps.items() if app.release and app.release.id in awaited_ids}
+        # Scaling gives an app a new version and a new deployment, but its release goes on.
+        for id, app in apps.items():
+            if app.release and app.release.id in self._followed_releases:
+                self._versions[id] = app.version
+                awaited_ids.add(app.release.deployment)
+        replaced = tuple(id for id, version in self._versions.items() if id not in apps or apps[id].version != version)
+
         awaited = [deployment for deployment in current if deployment.id in awaited_ids]
         self.is_deploying = bool(awaited)
         actions = tuple(f"{step.action} {step.target}" for deployment in awaited for step in deployment.current_actions)
         step = sum(deployment.current_step for deployment in awaited)
         steps = sum(deployment.total_steps for deployment in awaited)
-        self._last = Snapshot(apps=apps, step=step, steps=steps, actions=actions, begun=self._last.begun)
+        self._last = Snapshot(
+            apps=apps,
+            step=step,
+            steps=steps,
+            actions=actions,
+            begun=self._last.begun,
+            releases=releases,
+            replaced=replaced,
+        )
         return self._last
 
     def check_not_replaced(self, snapshot: Snapshot) -> None:
         """Raise DeploymentReplaced if an app has been destroyed, or has got a new version, since the first poll."""
         if not self._deployments or self._awaits_destruction:
             return
-        for id, version in (self._versions or {}).items():
+        for id in snapshot.replaced:
             if id not in snapshot.apps:
                 raise DeploymentReplaced(f"{id} has been destroyed")
-            if snapshot.apps[id].version != version:
-                raise DeploymentReplaced(f"another change of {id} replaced {_describe_deployments(self._deployments)}")
-
-    def has_reached_state(self, snapshot: Snapshot) -> bool:
-        """Return whether all the apps are ready. When waiting for their destruction, return whether all are gone."""
-        if self._awaits_destruction:
-            return not snapshot.apps
-        return all(id in snapshot.apps and snapshot.apps[id].ready for id in self._ids)
+            raise DeploymentReplaced(f"another change of {id} replaced {_describe_deployments(self._deployments)}")
 
 
 def _describe_deployments(deployments: Sequence[Deployment]) -> str:
@@ -328,11 +385,11 @@ def _describe_shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal
         app = snapshot.apps.get(id)
         if app is None:
             lines.append(f"{id} does not exist")
-        elif not app.ready or app.crash_loop:
+        elif not app.ready or app.crash_loop or app.waits_for in _CHECKS:
             lines.append(f"{id} has {app.summary}")
             if obstacle := snapshot.describe_obstacle(app):
                 lines.append(f"  {obstacle}" if app.status == "unhealthy" else f"  an instance is waiting: {obstacle}")
-            if app.waits_for in (WaitsFor.PORT, WaitsFor.STABLE):
+            if app.waits_for in _CHECKS:
                 lines.append(f"  {app.progress}")
             if crashes := snapshot.describe_crashes(app):
                 lines.append(f"  {crashes}")

@@ -25,6 +25,8 @@ from mesosctl.clients.master import Agent, Master, is_agent_of_host
 from mesosctl.clients.state import AppState, find_waiting
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.download_watch import DownloadWatch
+from mesosctl.inspection.apps.earlier_marathons import derive_availability
+from mesosctl.inspection.apps.judgement import discount_earlier_refusals
 from mesosctl.inspection.apps.waiting import POLL_SECONDS, DeploymentError, fetch_app_states
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.private_files import lock_state_folder, write_private
@@ -32,7 +34,8 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.shared.marathon_model.answers.balancers import CONFIRM_SECONDS
-from mesosctl.shared.marathon_model.answers.diagnosis import SymptomKind
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
+from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck, find_release_failure
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.support.default_timeout import DefaultTimeout
@@ -262,24 +265,24 @@ class Drain:
         self, marathon: MarathonClient, agent: Agent, move: Move, current: Workloads, *, waiting_since: float
     ) -> bool:
         """Return whether an app's old tasks may be killed. Raise DeploymentError if a new port stays closed."""
-        if not _is_replaced(agent, move, current):
-            return False
-        if move.app not in current:
-            return True
-        if _list_warnings(marathon, move.app, WarningCode.PORT_UNOPENED):
-            return False
-        if not current[move.app].deployments:
+        if (app := current.get(move.app)) is None:
             return True
 
-        # The startup check may still be running. Only the app's diagnosis tells, which `current` does not include.
-        diagnosed = fetch_app_states(marathon, [move.app])
-        diagnosis = diagnosed[move.app].diagnosis if diagnosed else None
-        symptoms = diagnosis.symptoms or () if diagnosis else ()
-        failure = find_release_failure(symptom for symptom in symptoms if symptom.kind == SymptomKind.PORT)
+        # Tasks on the drained agent do not count. They may be unhealthy, and that may be the very reason for the drain.
+        required = min(move.required_elsewhere, app.desired_instances)
+        candidates = {instance.task for instance in app.outside(agent) if instance.ready}
+        if len(candidates) < required:
+            return False
 
-        # A resumed drain gives the replacement its time to start again. The operator may have just repaired the app,
-        # and Marathon seldom probes a port that has been closed for long.
-        if failure and monotonic() - waiting_since >= failure.symptom.start_seconds:
+        elsewhere = [instance for instance in _fetch_availability(marathon, app) if instance.id in candidates]
+        if (
+            sum(instance.state == Availability.AVAILABLE or instance.may_be_standby for instance in elsewhere)
+            >= required
+        ):
+            return True
+
+        closed_ports = discount_earlier_refusals(_list_closed_ports(elsewhere), monotonic() - waiting_since)
+        if failure := find_release_failure(closed_ports):
             raise DeploymentError(
                 f"the replacement of {move.app} {failure.message}\n  Its instances on {self._host.name} keep running.",
                 fix=f"{self._advise_repair(move.app)}\n"
@@ -287,7 +290,7 @@ class Drain:
                 "  If it can listen only after the old instance has stopped, an outage is unavoidable. "
                 f"In that case, first run: mesosctl app kill {move.app} {agent.hostname}",
             )
-        return _is_replaced(agent, move, diagnosed)
+        return False
 
     def _scale_back(self, marathon: MarathonClient) -> None:
         current = self._fetch_workloads()
@@ -382,11 +385,20 @@ def _list_warnings(marathon: MarathonClient, id: str, code: WarningCode) -> list
     return [warning for warning in overview.warnings if warning.code == code] if overview else []
 
 
+def _fetch_availability(marathon: MarathonClient, app: AppState) -> Sequence[InstanceAvailability]:
+    reported = marathon.availability(app.id)
+    return derive_availability(marathon, app) if reported is None else reported
+
+
+def _list_closed_ports(instances: Sequence[InstanceAvailability]) -> list[Symptom]:
+    return [instance.symptom for instance in instances if instance.symptom and not instance.may_be_standby]
+
+
 def _describe_progress(marathon: MarathonClient, id: str) -> str:
     """Return why an app's replacements are not ready, although all of them have been launched."""
-    if unopened := _list_warnings(marathon, id, WarningCode.PORT_UNOPENED):
-        return unopened[0].message
     app = fetch_app_states(marathon, [id]).get(id)
+    if app and (closed_ports := _list_closed_ports(_fetch_availability(marathon, app))):
+        return closed_ports[0].reason
     return app.progress if app and app.progress and not app.has_health_checks else "it is not healthy yet"
 
 
@@ -399,18 +411,3 @@ def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
     # An entry is normally a pair. An entry that is a single number is the original count. For its temporary count,
     # assume the highest possible value: a drain at most doubles an app's instances.
     return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
-
-
-def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
-    """Return whether enough instances of an app are ready on other agents.
-
-    Tasks on the drained agent do not count. They may be unhealthy, and that may be the very reason for the drain.
-    `move.required_elsewhere` is the number of instances that the plan expects on other agents.
-    """
-    if (workload := current.get(move.app)) is None:
-        return True
-    ready_elsewhere = sum(
-        instance.ready and instance.task not in workload.starting for instance in workload.outside(agent)
-    )
-    required = min(move.required_elsewhere, workload.desired_instances)
-    return ready_elsewhere >= required

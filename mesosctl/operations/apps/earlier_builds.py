@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.clients.marathon import Deployment, MarathonClient
+from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
 
 
 def list_earlier_builds(marathon: MarathonClient, spec: Spec) -> tuple[str, ...]:
@@ -30,4 +30,4 @@ def return_to_build(marathon: MarathonClient, earlier: Spec) -> Deployment | Non
     version = get_configuration(earlier)
     if version not in list_earlier_builds(marathon, earlier):
         return None
-    return specs.update(marathon, earlier, {}, force=True, image_of=version)
+    return specs.update(marathon, earlier, {}, force=True, check=ROLLBACK_CHECK, image_of=version)

@@ -8,17 +8,18 @@ from dataclasses import dataclass
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment, MarathonClient
-from mesosctl.clients.state import Instance
+from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.details import list_version_names
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
-from mesosctl.inspection.apps.waiting import DeploymentReplaced
+from mesosctl.inspection.apps.waiting import DeploymentReplaced, fetch_app_states
 from mesosctl.operations.apps.base import MarathonOperation
-from mesosctl.operations.apps.events import AppEvent, AppsOutcome, DeploymentSent, EmitAppEvent, Reached
+from mesosctl.operations.apps.events import Advice, AppEvent, AppsOutcome, DeploymentSent, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
+from mesosctl.operations.apps.release import follow_automatic_rollback
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.single_instance import warn_of_second_copy
 from mesosctl.support.frozen import frozen
@@ -27,6 +28,7 @@ from mesosctl.support.frozen import frozen
 @frozen(kw_only=True)
 class KillPlan(AppsPlan):
     instance: Instance
+    app: AppState
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,6 +47,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
         return KillPlan(
             changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),),
             instance=instance,
+            app=app,
             warnings=_warn_of_kill(stored.spec, instance),
         )
 
@@ -56,7 +59,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
         specs.kill(connection.marathon, change.id, instance)
         title = f"kill {instance.task} on {instance.host}"
         # The kill starts no deployment, hence None. Wait until the app is ready without the killed tasks.
-        tracker.follow([change.id], None, title, Reached.READY, killed_tasks=instance.tasks)
+        tracker.follow([change.id], None, title, Reached.READY, killed_tasks=instance.tasks, before=plan.app)
         return tracker.conclude()
 
 
@@ -75,7 +78,7 @@ def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
 @dataclass(frozen=True, kw_only=True)
 class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     """Waits until apps and pods are ready, and changes nothing. It fails if they keep crashing, or if one of their
-    deployments is cancelled.
+    deployments is cancelled or rolled back.
     """
 
     names: Sequence[str]
@@ -98,6 +101,8 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             fix = f"see: {connection.format_command(f'history {ids[0]}')}"
             raise MesosctlError(f"the release was cancelled: {error.what}", fix=fix) from None
         except ReleaseFailed as error:
+            if tracker.last.undone:
+                raise follow_automatic_rollback(tracker, error) from None
             if tracker.last.apps[error.id].deployments:
                 undo = "cancel"
             else:
@@ -107,6 +112,9 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, advice)))) from None
 
         tracker.report(ids, Reached.READY)
+        for id, app in tracker.last.apps.items():
+            if setback := deployments.describe_setback(app):
+                emit(Advice(text=f"warning: {id}: {setback}"))
         return tracker.conclude()
 
 
@@ -115,4 +123,6 @@ def _find_deployments(marathon: MarathonClient, ids: Sequence[str], emit: EmitAp
     running = deployments.list_in_progress(marathon, ids)
     for deployment in running:
         emit(DeploymentSent(deployment=deployment.id, ids=tuple(id for id in ids if id in deployment.affected)))
-    return [Deployment(deployment.id, deployment.version) for deployment in running]
+
+    releases = deployments.list_unfinished_releases(fetch_app_states(marathon, ids).values())
+    return list(dict.fromkeys([*(Deployment(deployment.id, deployment.version) for deployment in running), *releases]))

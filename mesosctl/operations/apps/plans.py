@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import Locked
 from mesosctl.clients.trash import Holdings
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -136,12 +137,17 @@ def add_verdict(
     `sources` maps the id of each app or pod to the file with its definition.
     """
     verdict = admission.fetch_verdict(connection, change)
+    refusal = plan.refusal or admission.make_refusal_error(verdict, accepted, sources, command=command)
+    if isinstance(refusal, Locked):
+        blocking = {id for finding in verdict.refusals for id in finding.deployments}
+        refusal = deployments.explain_lock_by_drain(connection.marathon, blocking) or refusal
+
     return replace(
         plan,
         verdict=verdict,
         accepted=tuple(accepted),
         replaced=deployments.describe_running(connection.marathon, verdict.overridden),
-        refusal=plan.refusal or admission.make_refusal_error(verdict, accepted, sources, command=command),
+        refusal=refusal,
     )
 
 

@@ -2,7 +2,8 @@
 
 `app apply`, `run` and `update` use this module. The changes in a `ReleasePlan` are sent in batches, called "waves", so
 that an app starts only after its dependencies are ready. `ReleaseRequests` makes the requests to Marathon, and
-`DeploymentTracker` follows the deployments and decides whether they have failed.
+`DeploymentTracker` follows the deployments. Marathon is asked to roll a failed deployment back, so that this also
+happens if the command is killed.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.deployments import list_unfinished_releases
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_volumes_kept_by_rollback
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
@@ -36,6 +38,7 @@ from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import ReleasePlan
 from mesosctl.operations.apps.release_requests import ReleaseRequests, may_have_taken_effect, retry_while_unavailable
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
 
 _ROLLBACK_RESULT_TEXTS = {
@@ -74,9 +77,6 @@ class AppsRelease:
         self._title = title
         self._rolls_back = rolls_back
 
-        self._requests = ReleaseRequests(
-            connection.marathon, plan, force=force, creates_only=creates_only, check=options.startup_check
-        )
         # The final report repeats two kinds of the verdict's warnings: fields in the user's files that Marathon ignores
         # ("lost fields"), and risks to data. The verdict also shows which apps ask for a URL that the cluster cannot
         # serve. The user has accepted that, so such a URL does not fail the release.
@@ -91,13 +91,20 @@ class AppsRelease:
             risks=list_data_risks(plan.verdict),
         )
 
+        # Scaling with --force takes over an unfinished release, and so may start new code too.
+        check = self.tracker.make_check(
+            *(change.after for change in plan.released),
+            rolls_back=rolls_back,
+            starts_new_code=force or any(map(_starts_new_code, plan.released)),
+        )
+        self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only, check=check)
+
     def deploy(self) -> None:
         """Send the waves one after another, and wait for each wave.
 
         On failure, raise a MesosctlError whose message lists what has been rolled back.
         """
-        # Note which ports of the updated apps are open now, because they must be open after the release too.
-        self.tracker.ports.record_open_ports([change.id for change in self._plan.select_changes(ChangeKind.UPDATE)])
+        self.tracker.ports.before.record([change.id for change in self._plan.select_changes(ChangeKind.UPDATE)])
 
         try:
             with self._roll_back_on_refusal():
@@ -129,23 +136,45 @@ class AppsRelease:
         goal = WaitGoal(list_unserved_urls=failure_detector.list_blocking_urls)
 
         awaited_apps: dict[str, Spec] = {}
-        for id, app in waiting.fetch_app_states(self._connection.marathon, unchanged).items():
+        states = waiting.fetch_app_states(self._connection.marathon, unchanged)
+        for id, app in states.items():
             if id in always_reported or _is_unsettled(app) or goal.list_awaited_urls(app):
                 awaited_apps[id] = unchanged[id]
         if not awaited_apps:
             return
 
         try:
-            # The apps only have to stay ready for one polling interval.
+            # Apart from the trial of an unfinished release, the apps only have to stay ready for one polling interval.
             self.tracker.await_working_release(
-                awaited_apps, [], f"wait for {', '.join(awaited_apps)}", stable_seconds=waiting.POLL_SECONDS
+                awaited_apps,
+                list_unfinished_releases(states.values()),
+                f"wait for {', '.join(awaited_apps)}",
+                stable_seconds=waiting.POLL_SECONDS,
+                is_resumed=True,
             )
+        except KeyboardInterrupt:
+            if promise := self.tracker.describe_automatic_rollback():
+                self._emit(Advice(text=f"\n{promise}"))
+            raise
         except DeploymentError as error:
+            if self.tracker.last.undone:
+                raise follow_automatic_rollback(self.tracker, error) from None
             id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited_apps))
-            history = self._connection.format_command(f"history {id}")
-            fix = f"this run did not change it, so nothing was rolled back; see: {history}"
+            fix = self._advise_on_unchanged_app(id)
             raise MesosctlError(error.what, fix=f"{error.fix}\n  {fix}" if error.known_cause else fix) from None
         self.tracker.report(list(awaited_apps), target_state)
+
+    def _advise_on_unchanged_app(self, id: str) -> str:
+        """Return what to do about an app that matches its file, but does not work."""
+        command = self._connection.format_command
+        for stopped_id, release in self.tracker.last.releases.items():
+            if release.state == ReleaseState.STOPPED:
+                return (
+                    f"finish it ({command(f'restart {stopped_id}')}), or undo it ({command(f'rollback {stopped_id}')})"
+                )
+        if promise := self.tracker.describe_automatic_rollback():
+            return f"run the command again to follow it. {promise}"
+        return f"this run did not change it, so nothing was rolled back; see: {command(f'history {id}')}"
 
     def roll_back_deployment(self, deployment: Deployment, cause: DeploymentError) -> MesosctlError:
         """Roll back a failed deployment of the plan's changes, and return the error that ends the command.
@@ -196,7 +225,7 @@ class AppsRelease:
                 {change.id: change.after for change in sent}, deployments, title, stable_seconds=stable_seconds
             )
         except DeploymentReplaced as error:
-            fix = f"nothing was rolled back; see: {self._connection.format_command('list')}"
+            fix = f"this command has rolled nothing back; see: {self._connection.format_command('list')}"
             raise MesosctlError(error.what, fix=fix) from None
         except DeploymentError as error:
             raise (
@@ -222,7 +251,10 @@ class AppsRelease:
             raise
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
-            return make_failed_rollback_error(self._connection, cause, error, [secret.text for secret in kept_secrets])
+            lines = [secret.text for secret in kept_secrets]
+            if not requests.results and (promise := self.tracker.describe_automatic_rollback()):
+                lines.append(promise)
+            return make_failed_rollback_error(self._connection, cause, error, lines)
 
         skipped_results = {RollbackResult.KEPT, RollbackResult.SUPERSEDED}
         is_complete = skipped_results.isdisjoint(requests.results.values())
@@ -288,13 +320,18 @@ class AppsRelease:
         return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._suggest_next_steps()}")
 
     def _advise_after_interrupt(self) -> None:
-        """Tell the user after Ctrl-C whether a deployment or a rollback continues in Marathon."""
-        is_rolling_back = bool(self._requests.results)
+        """Tell the user after Ctrl-C or SIGTERM whether a deployment or a rollback continues in Marathon."""
+        is_rolling_back = bool(self._requests.results or self.tracker.last.undone)
         if is_rolling_back:
             text = f"The rollback continues in Marathon; see: {self._connection.format_command('list')}"
         elif self._requests.sent:
             deployments = ", ".join(deployment.id for deployment, _ in self._requests.sent)
-            text = f"Nothing is rolled back: the deployment {deployments} continues.\n  {self._suggest_next_steps()}"
+            lines = (
+                f"The command has stopped, but the deployment {deployments} continues.",
+                self.tracker.describe_automatic_rollback(),
+                self._suggest_next_steps(),
+            )
+            text = "\n  ".join(filter(None, lines))
         else:
             return
         self._emit(Advice(text=f"\n{text}"))
@@ -312,6 +349,29 @@ class AppsRelease:
             undo_commands = [f"rollback {change.id}" for change in self._plan.select_changes(ChangeKind.UPDATE)]
         commands = "".join(f"\n    {self._connection.format_command(arguments)}" for arguments in undo_commands)
         return "Run the command again to follow it." + (f" To roll back:{commands}" if commands else "")
+
+
+def follow_automatic_rollback(tracker: DeploymentTracker, cause: DeploymentError) -> MesosctlError:
+    """Wait while Marathon rolls back the release of an earlier command, and return the error that ends this one."""
+    ids = tracker.last.undone
+    is_complete = len(ids) == len(tracker.last.releases)
+    tracker.emit(RollbackBegan(results=dict.fromkeys(ids, RollbackResult.RESTORED)))
+
+    detector = tracker.make_lenient_failure_detector({})
+    try:
+        tracker.watch(
+            ids,
+            tracker.list_automatic_rollbacks(),
+            f"roll back {', '.join(ids)}",
+            WaitGoal(),
+            failure_detector=detector,
+        )
+    except MesosctlError as error:
+        tracker.emit(RollbackEnded(is_complete=False))
+        return make_failed_rollback_error(tracker.connection, cause, error, ())
+
+    tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.make_rollback_reports()))
+    return make_rolled_back_error(cause, [f"{id} is rolled back: {tracker.last.apps[id].summary}" for id in ids])
 
 
 def make_rolled_back_error(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
@@ -341,7 +401,7 @@ def make_failed_rollback_error(
 def _is_unsettled(app: AppState) -> bool:
     """Return whether an app is deploying, crashing or not ready, or has a closed port behind its virtual IP."""
     has_dead_vip = app.diagnosis and app.diagnosis.cause == PORT_CLOSED
-    return bool(app.deployments or app.crash_loop or not app.ready or has_dead_vip)
+    return bool(app.deployments or app.crash_loop or not app.ready or has_dead_vip or list_unfinished_releases([app]))
 
 
 def _starts_new_code(change: SpecChange) -> bool:

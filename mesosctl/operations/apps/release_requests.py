@@ -4,6 +4,9 @@ All apps go into one deployment. Marathon accepts or refuses that deployment as 
 order of their dependencies. Each pod needs its own deployment. So if a dependency involves a pod, `release.py` sends
 the release in several "waves", one after the other.
 
+Marathon rolls back the existing apps of a failed deployment by itself. This module undoes the rest: new apps, other
+waves, a release whose command has timed out, and everything if the leader keeps no record of releases.
+
 The best way to roll back is to cancel the deployment, because that keeps the old instances that still run. But
 cancelling also destroys whatever the deployment created, including persistent volumes. A new app or pod with volumes is
 therefore created in two steps. `prepare` creates it with zero instances, and the release's deployment then only scales
@@ -20,15 +23,16 @@ from typing import TypeVar
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound, Unavailable
-from mesosctl.clients.marathon import Deployment, MarathonClient
+from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.diff import list_differences
 from mesosctl.inspection.apps.kept_volumes import add_kept_volumes
-from mesosctl.inspection.apps.waiting import WaitGoal, watch_deployments
+from mesosctl.inspection.apps.waiting import WaitGoal, fetch_app_states, watch_deployments
 from mesosctl.operations.apps import trashed_data
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import GroupChange, ReleasePlan
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseStatus
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.support.polling import retry
@@ -119,7 +123,7 @@ class ReleaseRequests:
             if specs.is_pod(change.after):
                 is_new = change.kind is ChangeKind.CREATE and change.id not in self._prepared
                 if is_new:
-                    deployment = self._marathon.create_pod(change.after, force=self._force)
+                    deployment = self._marathon.create_pod(change.after, force=self._force, check=self._check)
                 else:
                     deployment = self._marathon.update_pod(change.after, force=self._force, check=self._check)
                 self.sent.append((deployment, [change]))
@@ -130,13 +134,8 @@ class ReleaseRequests:
 
         Whatever is already undone is skipped, so this method can be called again after a failure.
         """
-        # Cancel the deployments, the latest first. If a deployment cannot be cancelled, undo its changes one by one.
         for deployment, changes in reversed(self.sent):
-            is_partly_undone = any(change.id in self.results for change in changes)
-            if is_partly_undone or not self._try_to_cancel(deployment, changes):
-                for change in changes:
-                    if change.id not in self.results:
-                        self.results[change.id] = self._undo_change(change, deployment)
+            self._undo_deployment(deployment, changes)
 
         # Clean up the apps and pods that `prepare` has created, but whose real deployment was never sent.
         for change in self._plan.released:
@@ -164,7 +163,7 @@ class ReleaseRequests:
         is_single_new_app = self._creates_only and len(apps) == 1 and apps[0].id not in self._prepared
         if is_single_new_app:
             # Unlike a PUT, this request fails if someone else has just created the app.
-            return self._marathon.create(apps[0].after, force=self._force)
+            return self._marathon.create(apps[0].after, force=self._force, check=self._check)
         return self._marathon.replace_apps([change.after for change in apps], force=self._force, check=self._check)
 
     def _create_suspended(self, change: SpecChange) -> None:
@@ -174,6 +173,32 @@ class ReleaseRequests:
         self._prepared.add(change.id)
         for _ in watch_deployments(self._marathon, [change.id], [deployment], WaitGoal(), timeout=LEADER_SECONDS):
             pass
+
+    def _undo_deployment(self, deployment: Deployment, changes: Sequence[SpecChange]) -> None:
+        """Undo what Marathon has not rolled back: by cancelling the deployment if possible, or else app by app."""
+        releases = self._adopt_rollbacks(deployment, changes)
+        if not any(change.id in self.results for change in changes):
+            # A forced change takes its app out of the deployment, so cancelling does nothing to that app.
+            included = [change for change in changes if change.id in releases] or changes
+            if not self._try_to_cancel(deployment, included):
+                # Marathon may have begun its own rollback in the meantime.
+                releases = self._adopt_rollbacks(deployment, changes)
+
+        for change in changes:
+            if change.id not in self.results:
+                self.results[change.id] = self._undo_change(change, deployment, releases.get(change.id))
+
+    def _adopt_rollbacks(self, deployment: Deployment, changes: Sequence[SpecChange]) -> dict[str, ReleaseStatus]:
+        """Record the changes that Marathon has rolled back, and return its records of this release, by app id."""
+        apps = fetch_app_states(self._marathon, [change.id for change in changes])
+        releases = {id: app.release for id, app in apps.items() if app.release and app.release.id == deployment.id}
+        for change in changes:
+            if change.id in releases and apps[change.id].is_release_undone and change.id not in self.results:
+                self.results[change.id] = _choose_rollback_result(change)
+                rollback = Deployment(releases[change.id].deployment, apps[change.id].version)
+                if rollback not in self.undo_deployments:
+                    self.undo_deployments.append(rollback)
+        return releases
 
     def _try_to_cancel(self, deployment: Deployment, changes: Sequence[SpecChange]) -> bool:
         """Cancel a deployment, record the result for each of its changes, and return True.
@@ -197,11 +222,11 @@ class ReleaseRequests:
         self.results |= results
         return True
 
-    def _undo_change(self, change: SpecChange, deployment: Deployment) -> RollbackResult:
+    def _undo_change(self, change: SpecChange, deployment: Deployment, release: ReleaseStatus | None) -> RollbackResult:
         """Undo the change to one app or pod with a separate request, and return the result.
 
         If someone else has changed or destroyed the app or pod since `deployment`, nothing is sent, and the result is
-        SUPERSEDED.
+        SUPERSEDED. `release` is Marathon's record of the change. If it exists, the app has at most been scaled.
         """
         result = _choose_rollback_result(change)
         try:
@@ -209,17 +234,13 @@ class ReleaseRequests:
         except NotFound:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
 
-        # An existing app gets its previous definition back. A new app has no previous definition, and is suspended
-        # instead.
-        rollback_definition = (
-            specs.definition_of(change.before) if change.before else specs.suspend_for_rollback(change.after)
-        )
+        target = self._choose_target(change, present, release)
         # If the release has added or enlarged volumes, keep them as they are now.
-        rollback_definition = add_kept_volumes(self._marathon, rollback_definition, present)
+        rollback_definition = add_kept_volumes(self._marathon, specs.definition_of(target), present)
 
         # Do not overwrite a change that was made after our deployment. Either someone else made that change, or an
         # earlier attempt at this same rollback made it.
-        has_other_version = present.get("version") != deployment.version
+        has_other_version = release is None and present.get("version") != deployment.version
         if has_other_version and list_differences(change.after, present, replaces_definition=True):
             is_already_undone = result is not RollbackResult.DESTROYED and _is_rolled_back(present, rollback_definition)
             return result if is_already_undone else RollbackResult.SUPERSEDED
@@ -227,13 +248,31 @@ class ReleaseRequests:
         if result is RollbackResult.DESTROYED:
             self.undo_deployments.append(specs.destroy(self._marathon, present, force=True))
         elif result is not RollbackResult.KEPT:
-            version = change.before.get("version") if change.before else None
+            version = target.get("version") if change.before else None
             self.undo_deployments.append(
                 specs.update(
-                    self._marathon, present, rollback_definition, force=True, replaces_definition=True, image_of=version
+                    self._marathon,
+                    present,
+                    rollback_definition,
+                    force=True,
+                    replaces_definition=True,
+                    check=ROLLBACK_CHECK,
+                    image_of=version,
                 )
             )
         return result
+
+    def _choose_target(self, change: SpecChange, present: Spec, release: ReleaseStatus | None) -> Spec:
+        """Return the definition that undoes a change. A new app has no earlier one, and is suspended instead."""
+        if not change.before:
+            return specs.suspend_for_rollback(change.after)
+        if not (release and release.rollback_version and specs.instances_of(change.before)):
+            return change.before
+
+        # The definition from before the release may be that of another release which never worked.
+        last_good = specs.fetch_version(self._marathon, present, release.rollback_version)
+        was_scaled = specs.instances_of(present) != specs.instances_of(change.after)
+        return specs.with_instances(last_good, specs.instances_of(present if was_scaled else change.before))
 
 
 def retry_while_unavailable(request: Callable[[], Answer]) -> Answer:

@@ -12,13 +12,13 @@ from dataclasses import dataclass
 
 from mesosctl.clients import specs
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import Deployment, MarathonClient
+from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.judgement import has_unservable_labels
+from mesosctl.inspection.apps.judgement import ReleaseFailed, has_unservable_labels
 from mesosctl.inspection.apps.lookup import find_app_or_pod
-from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal, fetch_app_states
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.earlier_builds import return_to_build
 from mesosctl.operations.apps.events import (
@@ -36,6 +36,7 @@ from mesosctl.operations.apps.release import make_failed_rollback_error, make_ro
 from mesosctl.operations.apps.release_requests import retry_while_unavailable
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback, SecretUndo
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.diagnosis import SymptomKind
 from mesosctl.shared.marathon_model.answers.verdict import Change
 from mesosctl.support.frozen import frozen
 
@@ -90,11 +91,9 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(
             connection, emit, self.options, apps_with_unserved_urls=plan.apps_with_unserved_urls
         )
-        # Note which ports are open now, because they must be open after the restart too.
-        tracker.ports.record_open_ports([change.id])
-        deployment = specs.restart(
-            connection.marathon, change.before, force=self.force, check=self.options.startup_check
-        )
+        tracker.ports.before.record([change.id])
+        check = tracker.make_check(change.before, rolls_back=self.rolls_back)
+        deployment = specs.restart(connection.marathon, change.before, force=self.force, check=check)
         has_instances = specs.instances_of(change.before) > 0
 
         try:
@@ -114,13 +113,13 @@ def _roll_back_restart(
     """Undo a failed restart as far as possible, and return the error with which the command should exit.
 
     First, changed secrets get their previous values back, but only if a new instance has run. If no new instance has
-    run, no program has seen the new values, so they cannot be the cause. Next, the deployment is cancelled, or the app
-    is restarted again. The returned error reports both `cause` and the result of the rollback.
+    run, no program has seen the new values, so they cannot be the cause. Next, the instances are rolled back, unless
+    Marathon has done so. The returned error reports both `cause` and the result of the rollback.
     """
     (change,), connection = plan.changes, tracker.connection
     secrets: tuple[SecretRollback, ...] = ()
     try:
-        if _has_new_instance_run(tracker.last.apps.get(change.id)):
+        if _has_new_instance_run(tracker.before_rollback.get(change.id), cause):
             secrets = retry_while_unavailable(lambda: plan.secret_undo.apply(connection.marathon))
         else:
             secrets = plan.secret_undo.report_as_kept()
@@ -153,11 +152,16 @@ def _roll_back_restart(
     return make_rolled_back_error(cause, [*(secret.text for secret in secrets), result])
 
 
-def _has_new_instance_run(app: AppState | None) -> bool:
+def _has_new_instance_run(app: AppState | None, cause: DeploymentError) -> bool:
     """Return whether the program of a new instance has started.
 
     An instance that was never placed, or whose image was missing, has not seen any secret.
     """
+    # Marathon may have rolled back between two polls. Then only its verdict is left.
+    is_verdict = app is None or app.release is not None
+    if is_verdict and isinstance(cause, ReleaseFailed) and cause.symptom.kind == SymptomKind.CRASHES:
+        return not cause.symptom.never_started
+
     if app is None or app.diagnosis is None:
         return False
     # `failing` describes a series of crashes. `failing.current` is true if the crashing instances have the new
@@ -170,16 +174,28 @@ def _has_new_instance_run(app: AppState | None) -> bool:
 def _cancel_or_restart(
     marathon: MarathonClient, change: SpecChange, restart: Deployment, secrets: Sequence[SecretRollback]
 ) -> Deployment | None:
-    """Return a new deployment that undoes the restart, or None if the restart cannot be undone.
+    """Return the deployment that undoes the restart, or None if the restart cannot be undone.
 
     If possible, cancel the restart's deployment, because that keeps the previous instances that still run. A finished
     deployment cannot be cancelled. In that case restart the app again, but only if the restart has changed the image,
     or a secret has got its previous value back.
     """
-    with suppress(NotFound):
-        return marathon.cancel(restart.id)
-    if rollback := return_to_build(marathon, change.before):
+    app = fetch_app_states(marathon, [change.id]).get(change.id)
+    if not (app and app.is_release_undone):
+        with suppress(NotFound):
+            return marathon.cancel(restart.id)
+        # Marathon may have begun its own rollback in the meantime.
+        app = fetch_app_states(marathon, [change.id]).get(change.id)
+
+    has_restored_secret = any(secret.fate is SecretFate.RESTORED for secret in secrets)
+    if app and app.release and app.is_release_undone:
+        # Marathon did not wait for the secret, so any instance that its rollback has started got the bad value.
+        survivors = [instance for instance in app.active if instance.ready and instance.since < restart.version]
+        if not has_restored_secret or len(survivors) >= app.desired_instances:
+            return Deployment(app.release.deployment, app.version)
+    elif rollback := return_to_build(marathon, change.before):
         return rollback
-    if not any(secret.fate is SecretFate.RESTORED for secret in secrets):
+
+    if not has_restored_secret:
         return None
-    return specs.restart(marathon, specs.fetch_definition(marathon, change.id), force=True)
+    return specs.restart(marathon, specs.fetch_definition(marathon, change.id), force=True, check=ROLLBACK_CHECK)

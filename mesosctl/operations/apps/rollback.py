@@ -115,7 +115,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(
             connection, emit, self.options, apps_with_unserved_urls=list_known_unserved(plan.verdict)
         )
-        deployment = _send_rollback(connection.marathon, plan, self.options.startup_check)
+        deployment = _send_rollback(connection.marathon, plan, tracker.make_check(change.after))
         has_instances = specs.instances_of(change.after) > 0
 
         try:
@@ -137,9 +137,12 @@ def _is_undone_by_cancelling(
     All of these must hold:
 
     - The deployment produced the latest version, and `version` is the version just before the latest.
+    - That version has worked, if Marathon knows which one has. Cancelling leads to the last good version.
     - The deployment created no app or pod.
     - Both versions have the same number of instances.
     """
+    if history.last_good and not history.have_same_definition(history.last_good, version):
+        return False
     keeps_instances = specs.instances_of(history.fetch_definition(version)) == specs.instances_of(change.before)
     latest_two_versions = history.names[:2]
     return latest_two_versions == [deployment.version, version] and not deployment.created and keeps_instances

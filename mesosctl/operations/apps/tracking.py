@@ -2,8 +2,8 @@
 
 Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders.
 
-A "release" is a deployment that starts new code or configuration. During a release, a `FailureDetector` examines each
-snapshot. The detector recognizes a failure, such as a crash loop, long before the timeout.
+A "release" is a deployment that starts new code or configuration. Marathon judges it, and rolls it back if the
+command has asked for that. A `FailureDetector` examines each snapshot, and ends the wait once the release has failed.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment
+from mesosctl.clients.specs import find_longest_grace
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.access import fetch_app_access
@@ -21,7 +22,7 @@ from mesosctl.inspection.apps.causes.finder import CauseFinder
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import FailureDetector, ReleaseFailed
 from mesosctl.inspection.apps.logs import LogExcerpt
-from mesosctl.inspection.apps.required_ports import RequiredPorts
+from mesosctl.inspection.apps.required_ports import NewInstancePorts, RequiredPorts
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, watch_deployments
 from mesosctl.inspection.apps.waits import Wait, describe_waits
 from mesosctl.operations.apps.events import (
@@ -38,7 +39,8 @@ from mesosctl.operations.apps.events import (
     WatchBegan,
     WatchEnded,
 )
-from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck, find_release_failure
 from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.default_timeout import DefaultTimeout
@@ -62,11 +64,8 @@ class WaitOptions:
     """How long the new instances must keep running before the release counts as successful."""
 
     @property
-    def startup_check(self) -> StartupCheck:
-        """The check to send with a release, so that the old instances of an app without checks stay meanwhile."""
-        # Instances that still run at the timeout count as stable. By then, the old instances must have been stopped.
-        outlasts_timeout = self.wait and self.stable >= self.timeout
-        return StartupCheck(stable_seconds=self.timeout / 2 if outlasts_timeout else self.stable)
+    def is_stable_within_timeout(self) -> bool:
+        return not self.wait or self.stable < self.timeout
 
 
 class DeploymentTracker:
@@ -106,6 +105,24 @@ class DeploymentTracker:
         self._causes = CauseFinder(connection.marathon)
         self.last = Snapshot({})
         """The latest snapshot of the apps."""
+        self.before_rollback: dict[str, AppState] = {}
+        """The latest state of each app in which Marathon had not rolled it back. It may show why the release failed."""
+        self._new_ports: NewInstancePorts | None = None
+
+    def make_check(self, *definitions: Spec, rolls_back: bool = False, starts_new_code: bool = True) -> StartupCheck:
+        """Return the policy by which Marathon is to judge the release of these definitions."""
+        options = self.options
+        rolls_back = rolls_back and options.wait
+        # Instances that still run at the timeout count as stable. By then, the old instances must have been stopped.
+        stable_seconds = options.stable if options.is_stable_within_timeout else options.timeout / 2
+        return StartupCheck(
+            stable_seconds=stable_seconds if starts_new_code else 0.0,
+            rolls_back=rolls_back,
+            patience_seconds=options.patience,
+            grace_seconds=find_longest_grace(*definitions),
+            timeout_seconds=float(options.timeout) if rolls_back else 0.0,
+            allows_unserved=bool(self._apps_with_unserved_urls),
+        )
 
     def conclude(self) -> AppsOutcome:
         """Return the emitted reports, or raise MesosctlError if a live host still routes only to an app's old tasks.
@@ -128,19 +145,23 @@ class DeploymentTracker:
         target_state: Reached,
         *,
         killed_tasks: Collection[str] = (),
+        before: AppState | None = None,
     ) -> None:
         """Wait for a change that starts no new code, such as scaling or destroying, and then report on the apps.
 
         Unlike `follow_release`, this method does not give up early when instances fail. `title` is the heading of the
         progress output, and `target_state` is the state that the apps should end up in. The wait lasts until the apps
-        are ready without the tasks whose ids are in `killed_tasks`. Raises DeploymentError, for example after the
-        timeout.
+        are ready without the tasks whose ids are in `killed_tasks`. If the app's state `before` the change is given,
+        its new instances must also open their ports. Raises DeploymentError, for example after the timeout.
         """
         title = self._announce_deployment(ids, deployment, title)
         if not self.options.wait:
             return
 
         goal = WaitGoal(until_destroyed=target_state is Reached.DESTROYED, killed_tasks=killed_tasks)
+        if before:
+            self._new_ports = NewInstancePorts(self.connection.marathon, before)
+            goal = replace(goal, awaited_ports=self._new_ports.list_awaited_ports)
         try:
             self.watch(ids, [deployment] if deployment else [], title, goal, explains_crashes=not goal.until_destroyed)
         except KeyboardInterrupt:
@@ -185,21 +206,24 @@ class DeploymentTracker:
         title: str,
         *,
         stable_seconds: float = 0.0,
+        is_resumed: bool = False,
     ) -> None:
         """Wait until these apps and pods are running, healthy and served at their URLs, for `stable_seconds` in a row.
 
-        This method decides the success of every release. On a failure, it emits the reason and then raises
-        DeploymentError.
+        `is_resumed` says that an earlier command sent the deployments. On a failure, this method emits the reason and
+        then raises DeploymentError.
         """
         failure_detector = FailureDetector(
             definitions,
             self.options.patience,
             apps_with_unserved_urls=self._apps_with_unserved_urls,
             awaited_ports=self.ports.list_awaited_ports,
+            is_resumed=is_resumed,
         )
         # The goal calls these two functions at each poll.
         goal = WaitGoal(
             stable_seconds=stable_seconds,
+            trusts_trial=self.options.is_stable_within_timeout,
             list_unserved_urls=failure_detector.list_blocking_urls,
             awaited_ports=self.ports.list_awaited_ports,
         )
@@ -208,10 +232,11 @@ class DeploymentTracker:
     def await_others_release(self, ids: Sequence[str], deployments: Sequence[Deployment], title: str) -> None:
         """Wait until these apps and pods are ready and stable, after `deployments` that another command has started.
 
-        Only crashes and a cancellation end the wait before the timeout. Raises DeploymentError.
+        Only crashes, a rollback and a cancellation end the wait before the timeout. Raises DeploymentError.
         """
         goal = WaitGoal(stable_seconds=self.options.stable, counts_uptime=True, is_patient=True)
-        self._judge(ids, deployments, title, goal, FailureDetector({}, self.options.patience, only_crashes=True))
+        failure_detector = FailureDetector({}, self.options.patience, only_crashes=True, is_resumed=True)
+        self._judge(ids, deployments, title, goal, failure_detector)
 
     def _judge(
         self,
@@ -228,6 +253,10 @@ class DeploymentTracker:
             # Someone else's deployment has replaced ours, so there is no failure to explain.
             raise
         except DeploymentError as error:
+            if isinstance(error, ReleaseFailed):
+                self.emit(ReleaseHasFailed(id=error.id, reason=error.reason))
+            elif not goal.is_patient:  # The timeout of a command that only waits says nothing about the release.
+                self.emit(ReleaseHasFailed())
             self._explain_failure(error)
             raise
 
@@ -266,7 +295,11 @@ class DeploymentTracker:
                 self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout
             ):
                 self.last = snapshot
-                self.emit(snapshot)
+                # The counts of a restored version would read as if the release had succeeded.
+                if not snapshot.undone:
+                    self.before_rollback.update(snapshot.apps)
+                    self.emit(snapshot)
+                self._check_new_ports(snapshot)
                 if explains_crashes:
                     explained.update(self._emit_crash_output(skipped=explained))
                 waits = describe_waits(snapshot, goal, failure_detector.check(snapshot) if failure_detector else {})
@@ -277,6 +310,16 @@ class DeploymentTracker:
             raise
         finally:
             self.emit(WatchEnded(succeeded=succeeded, is_interrupted=is_interrupted))
+
+    def _check_new_ports(self, snapshot: Snapshot) -> None:
+        """Raise DeploymentError if an instance that scaling or a kill has started does not open its port."""
+        if not self._new_ports or snapshot.outage:
+            return
+        for id, app in snapshot.apps.items():
+            self._new_ports.update(app, is_last_poll=snapshot.seconds_left <= 0)
+            if failure := find_release_failure(self._new_ports.closed):
+                fix = f"it keeps running, and may only be slow; see: {self.connection.format_command(f'logs {id}')}"
+                raise DeploymentError(f"a new instance of {id} does not listen: {failure.symptom.reason}", fix=fix)
 
     def _make_hints(self, waits: Mapping[str, Wait]) -> dict[str, str]:
         """Return a text for each waiting app whose mistake has been recognized, by id."""
@@ -344,6 +387,8 @@ class DeploymentTracker:
         # An app gets a port by default. If its author has not asked for that port, leaving it unused may be intended.
         if port_mistake and not self.ports.has_only_unused_default_port(app.id):
             yield "it does not answer at its address"
+        for symptom in self._new_ports.standbys if self._new_ports else ():
+            yield f"{symptom.reason}; that is fine if the new instance is a standby"
         for lost in self._lost_fields:
             if lost.id == app.id:
                 yield f"it does not do what you wrote, because {lost.field} has no effect; {lost.fix}"
@@ -370,23 +415,38 @@ class DeploymentTracker:
         """
         undo = f"; to roll it back: {self.connection.format_command(f'cancel {app_ids[0]}')}" if app_ids else ""
         self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
+        if promise := self.describe_automatic_rollback():
+            self.emit(Advice(text=promise))
+
+    def describe_automatic_rollback(self) -> str:
+        """Return a sentence with the apps that Marathon will roll back without this command, or "" if there is none."""
+        ids = [
+            id
+            for id, release in self.last.releases.items()
+            if release.state == ReleaseState.DEPLOYING and release.rolls_back and release.rollback_version
+        ]
+        return f"If the release fails, Marathon will roll back {', '.join(ids)}." if ids else ""
+
+    def list_automatic_rollbacks(self) -> list[Deployment]:
+        """Return the deployments with which Marathon is rolling back the awaited release."""
+        last = self.last
+        return list({Deployment(last.releases[id].deployment, last.apps[id].version) for id in last.undone})
 
     def _explain_failure(self, error: DeploymentError) -> None:
-        """Emit that a release has failed, and the output of the tasks that may show the cause.
+        """Emit the output of the tasks that may show why a release does not work.
 
         If the cause is a common mistake, its correction replaces the general advice in `error`.
         """
         if isinstance(error, ReleaseFailed):
-            self.emit(ReleaseHasFailed(id=error.id, reason=error.reason))
             outputs = {error.id: self._emit_output(error.id, error.instance) if error.instance else LogExcerpt()}
         else:
             # The error, such as a timeout, does not name an app. So show the crashes of all apps.
-            self.emit(ReleaseHasFailed())
             unready = {id: LogExcerpt() for id, app in self.last.apps.items() if not app.ready}
             outputs = unready | self._emit_crash_output()
 
         for id, output in outputs.items():
-            if cause := self._causes.examine_failed_app(self.last.apps[id], output):
+            app = self.before_rollback.get(id)
+            if app and (cause := self._causes.examine_failed_app(app, output)):
                 # The error may be about several apps, so say which one is meant.
                 error.known_cause = replace(cause, problem=f"{id}: {cause.problem}") if len(outputs) > 1 else cause
                 command = self._format_update_command(id, cause)

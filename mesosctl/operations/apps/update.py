@@ -17,7 +17,7 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
-from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, fetch_app_states
 from mesosctl.operations.apps.admission import list_data_risks, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.default_network import add_default_network
@@ -113,19 +113,19 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         )
         tracker = release.tracker
 
-        # Note which ports are open now, because they must be open after the update too.
-        tracker.ports.record_open_ports([change.id])
+        changes_more_than_count = bool(set(change.fields) - {"instances", "scaling"})
+        starts_new_code = changes_more_than_count and specs.instances_of(definition) > 0
+
+        tracker.ports.before.record([change.id])
         deployment = specs.update(
             connection.marathon,
             change.before,
             change.after,
             force=self.force,
             replaces_definition=plan.replaces_definition,
-            check=self.options.startup_check,
+            check=tracker.make_check(definition, rolls_back=rolls_back, starts_new_code=starts_new_code or self.force),
         )
 
-        changes_more_than_count = bool(set(change.fields) - {"instances", "scaling"})
-        starts_new_code = changes_more_than_count and specs.instances_of(definition) > 0
         try:
             tracker.follow_release(definition, deployment, title, Reached.DEPLOYED, starts_new_code=starts_new_code)
         except DeploymentError as error:
@@ -179,10 +179,11 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(
             connection, emit, self.options, zero_instance_apps=[change.id], risks=list_data_risks(plan.verdict)
         )
+        before = fetch_app_states(connection.marathon, [change.id]).get(change.id)
         # Scaling with --force takes over an unfinished release, and so may replace old instances too.
         deployment = specs.update(
             connection.marathon, change.before, change.after, force=self.force, check=StartupCheck()
         )
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED
-        tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached)
+        tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached, before=before)
         return tracker.conclude()

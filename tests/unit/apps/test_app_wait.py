@@ -11,10 +11,12 @@ import pytest
 from mesosctl.clients.answers import AppOrPod, DeploymentAnswer, QueueAnswer
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment
+from mesosctl.inspection.apps.judgement import FailureDetector, ReleaseFailed
 from mesosctl.inspection.apps.waiting import (
     POLL_SECONDS,
     UNREADY_GRACE_SECONDS,
     DeploymentError,
+    DeploymentReplaced,
     Snapshot,
     WaitGoal,
     watch_deployments,
@@ -275,3 +277,53 @@ def test_the_stable_time_is_not_waited_for_twice() -> None:
     goal = WaitGoal(stable_seconds=5)
     snapshots = watch_deployments(script, ["/web"], [DEPLOYMENT], goal, timeout=60, clock=clock, sleep=clock.sleep)  # type: ignore[arg-type]
     assert len(list(snapshots)) == 11
+
+
+CRASHES = {"kind": "crashes", "reason": "crashed 3 times", "crashes": 3, "at": LATER}
+FAILURE = {"failedApp": "/web", "reason": "has failed, says Marathon", "symptom": CRASHES}
+
+
+def released(state: str, *, version: str = BEGUN, symptoms: tuple[Json, ...] = (), **fields: Any) -> Json:
+    release = {"id": "d-1", "version": BEGUN, "state": state, "deployment": "d-1", **fields}
+    return app(task(), version=version, diagnosis=diagnosis(release=release, symptoms=symptoms))
+
+
+def count_polls(*scenes: Json, is_resumed: bool = False) -> int:
+    """Follow a release whose deployment has ended, and return after how many polls it has succeeded."""
+    clock, polls = Clock(), 0
+    script: Any = Script(*(([], scene) for scene in scenes))
+    detector = FailureDetector({}, 15, is_resumed=is_resumed, clock=clock)
+    goal = WaitGoal(stable_seconds=5, trusts_trial=True)
+    for snapshot in watch_deployments(script, ["/web"], [DEPLOYMENT], goal, timeout=60, clock=clock, sleep=clock.sleep):
+        detector.check(snapshot)
+        polls += 1
+    return polls
+
+
+class TestVerdictOfMarathon:
+    @pytest.mark.parametrize("polls", [1, 40])
+    def test_only_the_verdict_ends_the_wait(self, polls: int) -> None:
+        assert count_polls(*[released("deploying", symptoms=(CRASHES,))] * polls, released("succeeded")) == polls + 1
+
+    @pytest.mark.parametrize("state", ["failed", "rolling-back", "rolled-back"])
+    def test_a_restored_version_that_runs_is_no_success(self, state: str) -> None:
+        with pytest.raises(ReleaseFailed, match="/web has failed, says Marathon"):
+            count_polls(released(state, version=LATER, **FAILURE))
+
+    def test_scaling_does_not_replace_a_release(self) -> None:
+        assert count_polls(released("deploying"), released("succeeded", version=LATER, deployment="d-2")) == 2
+
+    @pytest.mark.parametrize(
+        "scene", [released("rolled-back"), released("failed", version=LATER, symptoms=(CRASHES,), id="d-2", **FAILURE)]
+    )
+    def test_the_change_of_someone_else_is_never_a_failure_to_roll_back(self, scene: Json) -> None:
+        with pytest.raises(DeploymentReplaced):
+            count_polls(released("deploying"), scene)
+
+    def test_a_repeated_command_gives_a_repaired_release_time(self) -> None:
+        assert count_polls(released("failed", **FAILURE), released("succeeded"), is_resumed=True) == 2
+
+    def test_the_client_judges_once_an_earlier_marathon_leads(self) -> None:
+        assert count_polls(released("deploying"), app(task(), diagnosis=diagnosis(symptoms=[]))) == 11
+        with pytest.raises(ReleaseFailed, match="/web keeps failing"):
+            count_polls(released("deploying"), app(task(), diagnosis=diagnosis(symptoms=[CRASHES])))

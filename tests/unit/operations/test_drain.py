@@ -20,6 +20,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
+from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
 from mesosctl.transport.http.client import HttpClient
 from tests.helpers.runtime.app_server import serving
@@ -321,7 +322,7 @@ def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_
         assert states == [app("h2")]
 
     warning = AppWarning(code="stale-balancer", message="its VIP on h4 still routes only to the old tasks")
-    client = Mock(apps=list_apps, pods=list, deployments=list, kill=retire)
+    client = Mock(apps=list_apps, pods=list, deployments=list, kill=retire, availability=lambda id: None)
     client.update.side_effect = lambda *arguments, **options: states.append(app("h1 h2"))
     client.overview.return_value.warnings = [warning]
     master = Mock(agent=lambda host: AGENT, agents=lambda: AGENTS, frameworks=lambda agent: {})
@@ -337,15 +338,29 @@ def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_
 @pytest.mark.parametrize(("seconds_closed", "succeeds"), [(35, True), (100, False)])
 def test_a_resumed_drain_waits_for_a_new_probe_of_a_closed_port(tmp_path, monkeypatch, seconds_closed, succeeds):
     client = marathon(app("h1 h2", deployments=[{"id": "d"}]))
-    listening = workloads.read_states(client)
+    replacement = workloads.read_states(client)["/web"].outside(AGENT)[0].task
     symptom = Symptom(kind=SymptomKind.PORT, reason="it refuses connections", seconds=900, start_seconds=60)
-    closed = {"/web": Mock(diagnosis=Mock(symptoms=[symptom]), desired_instances=2, outside=lambda agent: [])}
-    fetch_app_states = Mock(side_effect=[closed] * seconds_closed + [listening])
-    monkeypatch.setattr("mesosctl.operations.apps.drain.fetch_app_states", fetch_app_states)
+    closed = [InstanceAvailability(id=replacement, state="starting", symptom=symptom)]
+    listening = [InstanceAvailability(id=replacement, state="available")]
+    client.availability = Mock(side_effect=[closed] * seconds_closed + [listening])
     monkeypatch.setattr("mesosctl.operations.apps.drain.monotonic", count().__next__)  # a second for each poll
     monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
 
     drain = Drain(None, client, cluster(tmp_path), H3, timeout=60)
     with nullcontext() if succeeds else pytest.raises(MesosctlError, match="it refuses connections"):
         drain._replace_tasks(client, AGENT, *moves(app("h1")))
-    assert fetch_app_states.call_count == (36 if succeeds else 60)
+    assert client.availability.call_count == (36 if succeeds else 75)
+
+
+def test_a_drain_fails_early_if_an_earlier_marathon_only_warns_of_the_closed_port(tmp_path, monkeypatch):
+    moving = app("h1 h2")
+    for task in moving["tasks"]:
+        task["startedAt"] = "2020-01-01T00:00:00.000Z"
+    client = marathon(moving)
+    client.availability = lambda id: None
+    client.overview = lambda id: Mock(warnings=[AppWarning(code="port-unopened", message="it has not opened the port")])
+    monkeypatch.setattr("mesosctl.operations.apps.drain.monotonic", count().__next__)
+    monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
+
+    with pytest.raises(MesosctlError, match="is not served: it has not opened the port"):
+        Drain(None, client, cluster(tmp_path), H3, timeout=60)._replace_tasks(client, AGENT, *moves(app("h1")))
