@@ -18,11 +18,15 @@ STEP = 0.5
 
 
 class Site(World):
-    """Runs the app /web. `answers` has the result of a port probe by task id or by command, and OPEN by default."""
+    """Runs the app /web.
+
+    `answers` has a probe's result by task id, by command, or by command, purpose and number. The default is OPEN.
+    """
 
     def __init__(self, *, snapshot=None, start=None, answers=None, age=10, **fields):
         super().__init__(**({"snapshot": snapshot, "start": start, "seed": int(start)} if snapshot else {}))
         self.answers = answers or {}
+        self.probe_count = 0
         self.resources = lambda: "cpus:8;mem:4096;ports:[31000-31999]"
         if not snapshot:
             self.put({"id": "web", "cmd": "v1", "cpus": 1, "mem": 32, "portDefinitions": [{"port": 0}], **fields})
@@ -44,6 +48,8 @@ class Site(World):
             for probe in probes:
                 if instance := self.marathon.find_instance(probe.task_id):
                     answer = self.answers.get(probe.task_id) or self.answers.get(instance.app.cmd, OPEN)
+                    answer = self.answers.get((instance.app.cmd, probe.purpose, probe.number), answer)
+                    self.probe_count += 1
                     self.marathon.handle_probe_result(probe, answer)
             self.clock.advance(STEP)
 
@@ -53,6 +59,8 @@ class Site(World):
         archive = Archive({key: value for key, value in values.items() if value is not None}, max_versions=2)
         successor = Site(snapshot=archive.snapshot(), start=self.clock.now() + after, answers=self.answers)
         successor.effects.changes[:0] = self.effects.changes
+        for instance in successor.running("/web"):
+            successor.status(instance.task_id)
         return successor
 
     def list_tasks(self, cmd):

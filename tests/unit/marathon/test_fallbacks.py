@@ -111,6 +111,12 @@ def test_a_task_that_returns_first_stays(selection: str, with_failover: bool) ->
         world = fail_over(world)
         assert routed(world) == [old]
     world.status(old)
+    if with_failover:
+        assert killed(world) == [], "the new leader does not know yet which one works"
+        world.clock.advance(5)
+        for probe in list(world.effects.probes):
+            world.marathon.handle_probe_result(probe, ProbeResult(True, 200 if probe.task_id == old else 503))
+        world.clock.advance(0)
     assert killed(world) == [new]
 
 

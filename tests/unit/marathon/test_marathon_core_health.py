@@ -69,7 +69,7 @@ def test_a_deployment_waits_until_marathons_check_passes() -> None:
     world.clock.advance(9)
     assert [probe.purpose for probe in world.effects.probes] == [Purpose.PORT]
     world.clock.advance(1)
-    assert len(world.effects.probes) == 1
+    assert [probe.purpose for probe in world.effects.probes] == [Purpose.PORT, Purpose.HEALTH]
 
 
 @pytest.mark.parametrize(

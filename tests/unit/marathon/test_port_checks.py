@@ -72,11 +72,11 @@ def test_an_app_is_unserved_while_its_vip_is_refused(fields, result, cause):
     assert site.diagnosis_after(10, BROKEN).status == "running"
 
 
-@pytest.mark.parametrize(("fields", "probes"), [({}, 0), (ON_THE_HOST, 1)])
-def test_a_working_app_gets_at_most_one_connection(fields, probes):
+@pytest.mark.parametrize("fields", [{}, ON_THE_HOST])
+def test_a_working_instance_gets_one_connection(fields):
     site = Site(instances=5, **fields)
     site.diagnosis_after(100, BROKEN)
-    assert site.port_probes == probes
+    assert site.port_probes == 5
 
 
 def test_the_history_says_why_a_deployment_was_cancelled():

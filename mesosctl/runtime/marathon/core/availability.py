@@ -10,6 +10,7 @@ The results of probes are not stored. Under a new leader, an instance is `UNKNOW
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
@@ -127,6 +128,15 @@ class Assessor:
         """Return whether the instance has worked for this long, and is not in a crash loop."""
         worked = self.measure_working_time(instance)
         return worked is not None and worked >= seconds and not (seconds and self.is_crashing(instance))
+
+    def compute_seconds_until_stable(self, instances: Sequence[Instance], seconds: float) -> float:
+        """Return when the next of these instances will have worked for `seconds`, or infinity."""
+        times = map(self.measure_working_time, instances)
+        return min((seconds - worked for worked in times if worked is not None and worked < seconds), default=math.inf)
+
+    def may_be_network(self, instances: Sequence[Instance]) -> bool:
+        """Return whether the network may be the reason for all failed health checks of these instances."""
+        return all(self.may_serve(instance) for instance in instances if self.health.healthy(instance) is False)
 
     def is_crashing(self, instance: Instance) -> bool:
         """Return whether the instance keeps crashing soon after its start."""

@@ -6,31 +6,40 @@ This does not depend on how a version was deployed, so it also rebuilds a record
 from __future__ import annotations
 
 import heapq
+import math
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.availability import Assessor
-from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe, list_port_identities
+from mesosctl.runtime.marathon.core.port_checks import (
+    LISTEN_SECONDS,
+    SINGLE_PROBE_SECONDS,
+    PortChecks,
+    can_probe,
+    list_port_identities,
+)
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
 from mesosctl.runtime.marathon.core.structs import Instance, KnownVersion, has_checks
 from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import PortState
-from mesosctl.shared.marathon_model.answers.release import STABLE_SECONDS
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS
 
 _SAMPLE_SIZE = 10
 Samples = dict[str, list[Instance]]
 """Some running instances of each configuration."""
 
 
-def draw_samples(running: Sequence[Instance]) -> Samples:
+def draw_samples(instances: Sequence[Instance]) -> Samples:
     """Return the oldest instances of each configuration, which have had the most time to open their ports."""
     groups: Samples = defaultdict(list)
-    for instance in running:
-        groups[config_version(instance.app)].append(instance)
+    for instance in instances:
+        if instance.is_running:
+            groups[config_version(instance.app)].append(instance)
     return {
         configuration: heapq.nsmallest(_SAMPLE_SIZE, groups[configuration], key=lambda instance: instance.since)
         for configuration in sorted(groups)
@@ -43,6 +52,41 @@ class GoodVersions:
     records: ReleaseRecords
     assessor: Assessor
     ports: PortChecks
+    _unsurveyed: set[str] = field(default_factory=set)
+    """The apps whose good version has ports with an outstanding probe."""
+
+    def learn(self, app_id: str, app: RunSpec | None, instances: Sequence[Instance]) -> float:
+        """Update the record of an app that has no release. Return the seconds until the next call, or infinity."""
+        samples, good = draw_samples(instances), self.records.get(app_id).last_good
+        if app is None or not samples:
+            self.assessor.forget(app_id)
+            self._unsurveyed.discard(app_id)
+            return math.inf
+
+        if not (good and good.configuration in samples):
+            sampled = [instance for sample in samples.values() for instance in sample]
+            self.assessor.observe(app, sampled, probes_ports=not has_checks(app))
+            self.promote(app, samples)
+            good = self.records.get(app_id).last_good
+            if not (good and good.configuration in samples):
+                return self.assessor.compute_seconds_until_stable(sampled, STABLE_SECONDS)
+            self._unsurveyed.add(app_id)
+        self.assessor.forget(app_id)
+
+        # Many apps never use their port, so the probes end once the version has had its time to start.
+        oldest = samples[good.configuration][0]
+        is_starting = self.clock.now() - oldest.since < LISTEN_SECONDS + PATIENCE
+        needs_survey = is_starting or app_id in self._unsurveyed
+        self._unsurveyed.discard(app_id)
+        if not needs_survey or len(good.ports) == len(list_port_identities(oldest.app)):
+            return math.inf
+
+        for instance, index in self.survey_ports(app, samples):
+            if self.ports.query_state(instance, index, repeats=False) is PortState.PENDING:
+                # The probe's result leads to the next call.
+                self._unsurveyed.add(app_id)
+                return math.inf
+        return SINGLE_PROBE_SECONDS
 
     def promote(self, app: RunSpec, samples: Samples) -> None:
         """Record a version as good if it works and has replaced the previous good one."""
@@ -54,6 +98,9 @@ class GoodVersions:
         for configuration, sample in samples.items():
             spec = sample[0].app
             is_released = release is not None and release.configuration == configuration
+            if release and release.state == ReleaseState.ROLLING_BACK and not is_released:
+                continue
+
             seconds = release.policy.stable_seconds if release and is_released else STABLE_SECONDS
             # Outside a release, an app's own checks decide, even if it has stopped using a port.
             ports_from = None if has_checks(app) and not release else record.baseline

@@ -268,6 +268,7 @@ class Marathon:
             good_versions=GoodVersions(clock, self.release_records, self._assessor, self.ports),
             rollbacks=self.rollbacks,
             reconcile=self._reconcile_now,
+            contain_errors=self._launcher.faults.contain_errors,
         )
 
     def start(self, snapshot: Snapshot) -> None:

@@ -11,7 +11,9 @@ Only states are stored. A new leader starts all deadlines again, so an election 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -20,16 +22,13 @@ from msgspec.structs import replace
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.availability import Assessor
 from mesosctl.runtime.marathon.core.good_versions import GoodVersions, draw_samples
-from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, SINGLE_PROBE_SECONDS, list_port_identities
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
 from mesosctl.runtime.marathon.core.rollbacks import Core, Rollbacks
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, Release, has_checks
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, Release
 from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, Symptom, SymptomKind, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
 from mesosctl.shared.marathon_model.answers.release import (
-    PATIENCE,
-    STABLE_SECONDS,
     ReleaseFailure,
     find_release_failure,
 )
@@ -64,11 +63,10 @@ class Releases:
     good_versions: GoodVersions
     rollbacks: Rollbacks
     reconcile: Callable[[str], None]
+    contain_errors: Callable[[str, str], AbstractContextManager[None]]
     _watches: dict[str, _Watch] = field(default_factory=dict)
     _timers: dict[str, tuple[float, Timer]] = field(default_factory=dict)
     """When each app is reviewed next."""
-    _unanswered: set[str] = field(default_factory=set)
-    """The apps without a release whose ports are being probed."""
     _stragglers: dict[str, str] = field(default_factory=dict)
     """By release id, an app that the others wait for. It saves each of them from examining all the others."""
 
@@ -99,8 +97,8 @@ class Releases:
         self.assessor.observe(app, running, is_surveying=watch.is_surveying)
         if not watch.is_surveying:
             self.good_versions.promote(app, samples)
-        self._review_after(app_id, _RECHECK_SECONDS)
-        self._review_when_stable(running, release.compute_stable_seconds(app))
+        until_stable = self.assessor.compute_seconds_until_stable(running, release.compute_stable_seconds(app))
+        self._review_after(app_id, min(until_stable, _RECHECK_SECONDS))
         return watch.is_surveying
 
     def judge(self, app_id: str) -> None:
@@ -138,9 +136,7 @@ class Releases:
                 return
 
         for member in app_ids:
-            self.good_versions.promote(
-                self.core.specs[member], draw_samples([one for one in self.core.instances(member) if one.is_running])
-            )
+            self.good_versions.promote(self.core.specs[member], draw_samples(self.core.instances(member)))
             self.records.change_release(
                 member, state=ReleaseState.SUCCEEDED, failed_app="", reason="", symptom=None, note=""
             )
@@ -210,6 +206,8 @@ class Releases:
         """Return False while the app waits for something that says nothing about its new version."""
         if not self.core.has_master or diagnosis.absent_hosts or (diagnosis.downloads and not diagnosis.failing):
             return False
+        if diagnosis.unhealthy and self.assessor.may_be_network(self.core.instances(diagnosis.id)):
+            return False
         if diagnosis.deploying and diagnosis.deploying.waits_for == WaitsFor.OTHER_APPS:
             return False
         return not any(instance.hold for instance in self.core.instances(diagnosis.id))
@@ -230,37 +228,6 @@ class Releases:
         if not has_originals or (app.instances != move.count and not self.core.list_deployment_ids(app.id)):
             self.records.store(app.id, replace(record, move=None))
 
-    def _learn(self, app_id: str) -> None:
-        """Look for a new good version of an app without a release, and for the ports that it opens at its start."""
-        app, good = self.core.specs.get(app_id), self.records.get(app_id).last_good
-        samples = draw_samples([instance for instance in self.core.instances(app_id) if instance.is_running])
-        if app and samples and not (good and good.configuration in samples):
-            sampled = [instance for sample in samples.values() for instance in sample]
-            self.assessor.observe(app, sampled, probes_ports=not has_checks(app))
-            self.good_versions.promote(app, samples)
-            self._review_when_stable(sampled, STABLE_SECONDS)
-        else:
-            self.assessor.forget(app_id)
-
-        latest = self.records.get(app_id).last_good
-        if app and latest and (sample := samples.get(latest.configuration)):
-            is_young = self.clock.now() - sample[0].since < LISTEN_SECONDS + PATIENCE
-            has_other_ports = len(latest.ports) < len(list_port_identities(sample[0].app))
-            if has_other_ports and (is_young or latest != good or app_id in self._unanswered):
-                unanswered = self.good_versions.survey_ports(app, samples)
-                states = {self.core.ports.query_state(*port, repeats=False) for port in unanswered}
-                if PortState.PENDING in states:
-                    self._unanswered.add(app_id)
-                    return
-                self._review_after(app_id, SINGLE_PROBE_SECONDS + _TIMER_SLACK)
-        self._unanswered.discard(app_id)
-
-    def _review_when_stable(self, instances: Sequence[Instance], seconds: float) -> None:
-        for instance in instances:
-            worked = self.assessor.measure_working_time(instance)
-            if worked is not None and worked < seconds:
-                self._review_after(instance.app_id, seconds - worked + _TIMER_SLACK)
-
     def _review_after(self, app_id: str, seconds: float) -> None:
         """Review the app after this time, unless an earlier review is planned."""
         due = self.clock.monotonic() + seconds
@@ -269,14 +236,18 @@ class Releases:
             if planned <= due:
                 return
             timer.cancel()
-        self._timers[app_id] = due, self.clock.after(seconds, partial(self._review, app_id))
+        self._timers[app_id] = due, self.clock.after(seconds + _TIMER_SLACK, partial(self._review, app_id))
 
     def _review(self, app_id: str) -> None:
         del self._timers[app_id]
         if app_id in self._watches or self.records.get(app_id).open_release:
             self.reconcile(app_id)
-        else:
-            self._learn(app_id)
+            return
+
+        with self.contain_errors(app_id, "find its last good version"):
+            pause = self.good_versions.learn(app_id, self.core.specs.get(app_id), self.core.instances(app_id))
+            if math.isfinite(pause):
+                self._review_after(app_id, pause)
 
 
 def _has_unserved_url(urls: Sequence[AppUrl], release: Release) -> bool:

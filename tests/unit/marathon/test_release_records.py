@@ -1,0 +1,144 @@
+"""Marathon stores the last good version and judges releases. `releases/` tests whole sequences of requests."""
+
+from __future__ import annotations
+
+import pytest
+from aiohttp.test_utils import make_mocked_request
+from yarl import URL
+
+from mesosctl.runtime.marathon.api.context import read_startup_check
+from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
+from mesosctl.shared.marathon_model import ValidationError, parse_app, put
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from tests.unit.marathon.release_site import OPEN, REFUSED, Site
+
+ROLL_BACK = StartupCheck(rolls_back=True, timeout_seconds=10, stable_seconds=1)
+HEALTH_CHECKS = [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1}]
+
+
+def test_the_last_good_definition_outlasts_the_limit_on_versions():
+    site = Site(answers={"bad": REFUSED})
+    good = site.diagnosis.last_good
+    for number in range(5):
+        site.release(None, cmd="bad", env={"N": str(number)})
+        site.run(7)
+    site = site.fail_over()
+    assert (site.commands, site.diagnosis.last_good) == (["bad"], good)
+
+    site.release(ROLL_BACK, env={})
+    site.run(18)
+    assert (site.commands, site.diagnosis.release.state) == (["v1"], "rolled-back")
+
+
+def test_a_port_without_a_health_check_is_required_before_anything_stops():
+    site = Site(portDefinitions=[{"port": 0}] * 2, healthChecks=HEALTH_CHECKS)
+    old = site.list_tasks("v1")
+    site.answers["v2", Purpose.PORT, 1] = REFUSED
+    site.release(StartupCheck(rolls_back=True), cmd="v2")
+    site.run(80)
+    assert (site.list_tasks("v1"), site.commands) == (old, ["v1"])
+    assert site.diagnosis.release.reason == "is not served: the port $PORT1 refuses connections on a1"
+
+
+def test_a_failing_readiness_check_is_reported_and_fails_at_the_timeout():
+    site = Site(portDefinitions=[{"port": 0, "name": "http-api"}])
+    site.answers["v2"] = ProbeResult(connected=True, status=500)
+    policy = StartupCheck(rolls_back=True, timeout_seconds=90)
+    site.release(policy, cmd="v2", readinessChecks=[{"name": "warm", "intervalSeconds": 11}])
+    site.run(90)
+    assert (site.diagnosis.deploying.stuck, site.diagnosis.release.state) == (True, "deploying")
+    site.run(15)
+    assert site.commands == ["v1"]
+    assert site.diagnosis.release.reason.endswith("90 s: the readiness check warm fails on a1: HTTP status 500")
+
+
+def test_the_deadline_pauses_without_a_master():
+    site = Site(answers={"v2": REFUSED})
+    site.release(ROLL_BACK, cmd="v2")
+    site.run(2)
+    site.marathon.on_disconnected()
+    site.clock.advance(100)
+    site.marathon.on_connected()
+    site.run(5)
+    assert site.diagnosis.release.state == "deploying"
+    site.run(10)
+    assert site.diagnosis.release.state == "rolled-back"
+
+
+@pytest.mark.parametrize(("pause", "state"), [(60, "rolled-back"), (86400, "failed")])
+def test_a_new_leader_rolls_back_only_a_recent_release(pause, state):
+    site = Site(answers={"v2": REFUSED})
+    site.release(ROLL_BACK, cmd="v2")
+    site.run(2)
+    site = site.fail_over(after=pause)
+    site.run(18)
+    assert (site.diagnosis.release.state, site.routed) == (state, ["v1"])
+
+
+def test_a_failed_release_can_still_succeed():
+    site = Site(answers={"v2": REFUSED})
+    site.release(StartupCheck(timeout_seconds=1), cmd="v2")
+    site.run(14)
+    assert site.diagnosis.release.state == "failed"
+    site.answers["v2"] = OPEN
+    site.run(9)
+    release = site.diagnosis.release
+    assert (release.state, release.reason, site.diagnosis.last_good) == ("succeeded", "", release.version)
+
+
+def test_cancelling_a_rollback_does_not_bring_the_failed_version_back():
+    site = Site(answers={"v2": REFUSED})
+    release = site.release(cmd="v2")
+    site.run(2)
+    site.marathon.cancel(site.marathon.cancel(release.id).id)
+    site.run(3)
+    assert (site.commands, site.diagnosis.release.state) == (["v1"], "rolled-back")
+
+
+def test_a_new_app_is_left_to_the_client():
+    site = Site()
+    marathon = site.marathon
+    root = put(marathon.root, parse_app({"id": "huge", "cmd": "v1", "cpus": 64}))
+    marathon.commit_update(marathon.plan_update(marathon.root, root, startup_check=ROLL_BACK), force=False)
+    site.run(15)
+    release = marathon.diagnose(marathon.apps["/huge"]).release
+    assert (release.state, release.note) == ("failed", "no earlier version has worked")
+
+
+def test_scaling_may_add_a_standby_and_stops_it_first():
+    site = Site(killSelection="OLDEST_FIRST")
+    active = site.list_tasks("v1")
+    site.answers |= {"v1": REFUSED, active[0]: OPEN}
+    site.release(ROLL_BACK, instances=2)
+    site.run(3)
+    assert site.diagnosis.release.state == "succeeded"
+    instances = site.marathon.list_availability(site.marathon.apps["/web"])
+    assert [instance.may_be_standby for instance in instances] == [False, True]
+
+    site = site.fail_over()
+    site.release(None, instances=1)
+    site.run(2)
+    assert site.list_tasks("v1") == active
+
+
+@pytest.mark.parametrize("answer", [OPEN, REFUSED])
+def test_a_settled_app_causes_no_writes_or_probes(answer):
+    site = Site(answers={"v1": answer}, age=90)
+    assert site.probe_count <= 8
+    site = site.fail_over()
+    writes = len(site.effects.changes)
+    site.clock.advance(1000)
+    assert (len(site.effects.changes), site.effects.probes) == (writes, [])
+
+
+def test_the_whole_policy_travels_in_the_query():
+    policy = StartupCheck(
+        rolls_back=True, patience_seconds=0, grace_seconds=300, timeout_seconds=0.5, allows_unserved=True
+    )
+    assert read_startup_check(make_mocked_request("PUT", str(URL("/v2/apps") % policy.to_query()))) == policy
+
+
+@pytest.mark.parametrize("query", ["rollback=true", "stableSeconds=5&timeoutSeconds=nan"])
+def test_a_bad_policy_is_refused(query):
+    with pytest.raises(ValidationError):
+        read_startup_check(make_mocked_request("PUT", f"/v2/apps?{query}"))
