@@ -322,7 +322,8 @@ def test_after_a_hold_an_instance_has_to_pass_its_readiness_checks_again() -> No
     assert (view(site).ready, view(site).awaits_readiness) == (True, True)
 
     site.clock.advance(0)
-    site.marathon.handle_probe_result(site.effects.probes[-1], ProbeResult(connected=True, status=200))
+    for probe in list(site.effects.probes):
+        site.marathon.handle_probe_result(probe, ProbeResult(connected=True, status=200))
     assert not view(site).awaits_readiness
 
 
