@@ -27,7 +27,7 @@ class RunningDeployment:
     version: str
     """The version that it deploys. This is also the time at which it began."""
     affected: tuple[str, ...]
-    """The ids of the apps and pods that it changes."""
+    """The ids of the apps and pods for which it would end."""
     by: str | None
     """The user who started it, if Marathon still has that record."""
 
@@ -94,15 +94,20 @@ def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None
     return next(matches, None)
 
 
-def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDeployment, ...]:
-    """Return a description of each deployment in progress whose id is in `ids`."""
+def describe_running(
+    marathon: MarathonClient, ids: Collection[str], forced: Collection[str]
+) -> tuple[RunningDeployment, ...]:
+    """Return a description of each deployment in progress whose id is in `ids`.
+
+    `forced` has the apps and pods whose change overrides these deployments.
+    """
     if not ids:
         return ()
     return tuple(
         RunningDeployment(
             id=deployment.id,
             version=deployment.version,
-            affected=deployment.affected,
+            affected=_list_overridden(marathon, deployment, forced),
             by=_find_author(marathon, deployment),
         )
         for deployment in marathon.deployments()
@@ -136,6 +141,17 @@ def refuse_rollback_that_loses_volumes(marathon: MarathonClient, deployment: Dep
                 fix=f"suspend it (mesosctl app scale {id} 0 --force), end the deployment as it is (--keep), "
                 f"or destroy it (mesosctl app destroy {id})",
             )
+
+
+def _list_overridden(
+    marathon: MarathonClient, deployment: DeploymentAnswer, forced: Collection[str]
+) -> tuple[str, ...]:
+    """Return the apps and pods whose part of a deployment a forced change ends. The releases of others go on."""
+    if set(forced).isdisjoint(deployment.affected):  # the change is that of a whole group
+        return deployment.affected
+    others = fetch_app_states(marathon, [id for id in deployment.affected if id not in forced])
+    continuing = {id for id, app in others.items() if app.release and app.release.deployment == deployment.id}
+    return tuple(id for id in deployment.affected if id not in continuing)
 
 
 def _find_author(marathon: MarathonClient, deployment: DeploymentAnswer) -> str | None:

@@ -90,6 +90,10 @@ class Snapshot:
         """For how many seconds the youngest instance has run at least, or infinity if there is no instance."""
         return min((instance.uptime for app in self.apps.values() for instance in app.instances), default=math.inf)
 
+    def has_succeeded(self, id: str) -> bool:
+        """Return whether Marathon has declared the awaited release of this app a success."""
+        return id in self.releases and self.releases[id].state == ReleaseState.SUCCEEDED
+
     def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
 
@@ -234,8 +238,7 @@ def watch_deployments(
         if snapshot.open_releases:
             is_steady = is_late and all(release.state != ReleaseState.FAILED for release in snapshot.open_releases)
         else:
-            succeeded = sum(release.state == ReleaseState.SUCCEEDED for release in snapshot.releases.values())
-            has_passed_trial = goal.trusts_trial and succeeded == len(snapshot.apps)
+            has_passed_trial = goal.trusts_trial and all(map(snapshot.has_succeeded, snapshot.apps))
             is_steady = is_late or has_passed_trial or ready_seconds >= goal.stable_seconds
 
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.

@@ -53,6 +53,8 @@ def describe_waits(snapshot: Snapshot, goal: WaitGoal, seconds_until_failure: Ma
             waits[id] = Wait(reason=problem, seconds_left=seconds_left)
         elif step := _describe_routine_step(app, goal):
             waits[id] = Wait(reason=step, seconds_left=seconds_left, is_routine=True)
+        elif goal.trusts_trial and snapshot.has_succeeded(id):
+            continue
         elif goal.stable_seconds >= 1 and app.instances and app.ready and not app.deployments:
             waits[id] = Wait(reason=f"checking that it keeps running for {format_duration(goal.stable_seconds)}")
     return waits

@@ -146,7 +146,9 @@ def add_verdict(
         plan,
         verdict=verdict,
         accepted=tuple(accepted),
-        replaced=deployments.describe_running(connection.marathon, verdict.overridden),
+        replaced=deployments.describe_running(
+            connection.marathon, verdict.overridden, [planned.id for planned in plan.changes]
+        ),
         refusal=refusal,
     )
 
