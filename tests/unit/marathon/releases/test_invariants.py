@@ -1,0 +1,77 @@
+"""Releases keep their promises in any sequence of good and bad versions, overrides, cancellations and elections.
+
+`steps.py` generates a scenario, and `cluster.py` plays it on Marathon's core (`leaders.py`). `referee.py` has the
+invariants, and judges by the tasks in `agents.py`. A failure prints a shortened scenario, which can be added to NAMED.
+"""
+
+from __future__ import annotations
+
+import logging
+import random
+
+import pytest
+
+from tests.conftest import CHANCE
+from tests.unit.marathon.releases.agents import Program
+from tests.unit.marathon.releases.shrinking import describe_failure, find_broken_invariant, shrink
+from tests.unit.marathon.releases.steps import (
+    Apply,
+    Cancel,
+    Elect,
+    LoseClients,
+    Scale,
+    Scenario,
+    Sender,
+    Shape,
+    Wait,
+    generate_scenario,
+)
+
+WORKS, SLOW, HANGS, CRASHES, CRASHES_LATE = Program
+WAITING, NO_WAIT, EARLIER_CLIENT, PLAIN = Sender
+
+BATCHES = 10
+SEEDS_PER_BATCH = 100 if CHANCE else 3
+
+CHECKED = Shape(has_health_check=True)
+DATABASE = Shape(instances=1, has_volume=True)
+DEPENDENT = Shape(depends_on_web=True)
+STUCK_RELEASE = (Apply(HANGS, sender=NO_WAIT), Wait(10))
+FORCED_WORKER = (Apply(SLOW, WORKS), Wait(8), Apply(worker=WORKS, force=True))
+
+NAMED = {
+    "two bad releases": Scenario((*STUCK_RELEASE, Apply(CRASHES, force=True))),
+    "two bad releases with a health check": Scenario((*STUCK_RELEASE, Apply(CRASHES, force=True)), CHECKED),
+    "a stuck release is scaled and cancelled": Scenario((*STUCK_RELEASE, Scale(3, force=True), Cancel())),
+    "a dependent worker crashes": Scenario((Apply(WORKS, CRASHES),), Shape(first=SLOW), DEPENDENT),
+    "a stuck release is stopped": Scenario((*STUCK_RELEASE, Cancel(keep=True, is_plain=True))),
+    "the other app is forced": Scenario(FORCED_WORKER),
+    "the other app is forced with a health check": Scenario(FORCED_WORKER, CHECKED),
+    "the client vanishes": Scenario((Apply(CRASHES), Wait(2), LoseClients()), DATABASE),
+    "a new leader finds only a hanging instance": Scenario((*STUCK_RELEASE, Elect()), DATABASE),
+    "a stuck release is scaled through the API": Scenario((Apply(HANGS), Wait(10), Scale(3, force=True))),
+    "a late crash with a health check": Scenario((Apply(CRASHES_LATE, stable=30),), CHECKED),
+}
+
+
+@pytest.fixture(autouse=True)
+def no_contained_errors(caplog):
+    """Marathon only logs an exception that concerns a single app."""
+    caplog.set_level(logging.ERROR)
+    yield
+    assert not caplog.get_records("call")
+
+
+@pytest.mark.parametrize("name", NAMED)
+def test_named_scenario(name):
+    if failure := describe_failure(NAMED[name]):
+        pytest.fail(failure, pytrace=False)
+
+
+@pytest.mark.parametrize("batch", range(BATCHES))
+def test_generated_scenarios(batch):
+    first = random.SystemRandom().randrange(10**9) if CHANCE else batch * SEEDS_PER_BATCH
+    for seed in range(first, first + SEEDS_PER_BATCH):
+        scenario = generate_scenario(seed)
+        if invariant := find_broken_invariant(scenario):
+            pytest.fail(f"seed {seed}: {describe_failure(shrink(scenario, invariant))}", pytrace=False)
