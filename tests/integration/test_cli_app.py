@@ -207,7 +207,7 @@ def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None
         assert "/replicas has no effect; did you mean instances?" in told
     versions = json.loads(cli("history", "shop", "-o", "json"))["versions"]
     assert [(each["change"], each["fields"], each["by"], each["failed"]) for each in versions] == [
-        ("rolled-back", ["cmd"], "ops", False),
+        ("rolled-back", ["cmd"], None, False),  # by Marathon itself
         ("changed", ["cmd"], "ops", True),
         ("created", [], "ops", False),
     ]

@@ -302,3 +302,11 @@ def test_a_secret_is_rolled_back_only_if_it_alone_has_failed(tmp_path: Path) -> 
         stops_first = {"backoffSeconds": 0, "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}
         told = typed("app apply - --stable 30", json.dumps(web | stops_first), ExitCode.FAILED)
         assert "mesosctl secret rollback store/pw" in told
+
+        # No old instance survives this restart, so Marathon's rollback starts one before the secret is restored.
+        typed("secret set store/pw", "old")
+        typed("app apply - --stable 1 --force", json.dumps(web | stops_first))
+        typed("secret set store/pw", "newest")
+        told = typed("app restart /store/web", code=ExitCode.FAILED)
+        assert "the secret store/pw is rolled back" in told
+        assert "/store/web is rolled back: 1 of 1 running" in told
