@@ -19,12 +19,31 @@ from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
-from mesosctl.runtime.marathon.core.structs import Assessment, Goal, Instance, ReleaseRecord
+from mesosctl.runtime.marathon.core.structs import Assessment, Goal, Instance, Release, ReleaseRecord, has_checks
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability, PortState
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.names import describe_port
+
+_DOWN, _READY = Assessment(Availability.DOWN), Assessment(Availability.READY)
+_ON_TRIAL = Assessment(Availability.READY, WaitsFor.STABLE)
+
+
+@dataclass(slots=True, kw_only=True)
+class _Terms:
+    """What a record demands of the instances of one version. It is cached, because large apps are assessed often."""
+
+    record: ReleaseRecord
+    release: Release | None
+    is_baseline: bool
+    is_released: bool
+    has_checks: bool
+    ports: tuple[int, ...]
+    passed: Assessment
+    """The result for an instance that meets the terms."""
+    listening: dict[str, str] = field(default_factory=dict)
+    """The id of the task that has opened all `ports`, by the id of its instance."""
 
 
 @dataclass(slots=True)
@@ -45,13 +64,14 @@ class Assessor:
     readiness: ReadinessChecks
     ports: PortChecks
     crashes: Crashes
-    choose_definition: Callable[[Instance], RunSpec]
-    """Returns the definition that an instance would run next."""
+    find_spec: Callable[[str], RunSpec | None]
     may_serve: Callable[[Instance], bool]
     is_inherited: Callable[[Instance], bool]
     """Tells whether an earlier leader launched an instance's task."""
     get_seconds_connected: Callable[[], float]
     _observations: dict[str, _Observation] = field(default_factory=dict)
+    _terms: dict[str, dict[str, _Terms]] = field(default_factory=dict)
+    """By app id and version."""
 
     def assess(self, instance: Instance, *, probes_ports: bool = False, is_awaited: bool = False) -> Assessment:
         """Return whether the instance works, and what it has yet to do.
@@ -62,35 +82,58 @@ class Assessor:
         `is_awaited` starts the readiness checks, which only new instances must pass.
         """
         if not instance.is_running:
-            return Assessment(Availability.DOWN)
-
-        record, configuration = self.records.get(instance.app_id), config_version(instance.app)
-        release, baseline = record.open_release, record.baseline
-        is_baseline = baseline is not None and baseline.configuration == configuration
-        is_protected = release is not None and is_baseline
+            return _DOWN
+        terms = self._find_terms(instance.app)
+        release, move = terms.release, terms.record.move
 
         # The ports are probed first, so that the answers are there when the checks pass.
+        wait = None
         is_replacing = release is not None and not release.added_since
-        needs_ports = probes_ports or is_replacing or record.is_added_by_move(instance)
-        port_wait = self._assess_ports(instance, record) if needs_ports else None
-        needs_readiness = is_awaited or (release is not None and not is_baseline)
-        if wait := self._assess_checks(instance, needs_readiness) or port_wait:
-            return wait._replace(is_protected=is_protected)
+        if terms.ports and (probes_ports or is_replacing or (move and terms.record.is_added_by_move(instance))):
+            wait = self._assess_ports(instance, terms)
+        if terms.has_checks:
+            needs_readiness = is_awaited or (release is not None and not terms.is_baseline)
+            wait = self._assess_checks(instance, needs_readiness) or wait
+        if wait:
+            return wait._replace(is_protected=True) if terms.passed.is_protected else wait
 
-        if release and release.is_replacement(instance):
+        if release and terms.is_released and instance.created >= release.added_since:
             observation = self._observations.get(instance.app_id)
             if observation is None or observation.is_surveying:
-                return Assessment(Availability.UNKNOWN, WaitsFor.PORT, is_protected=is_protected)
+                return Assessment(Availability.UNKNOWN, WaitsFor.PORT)
             if observation.is_on_trial:
-                return Assessment(Availability.READY, WaitsFor.STABLE)
-        elif not is_baseline and configuration != config_version(self.choose_definition(instance)):
-            return Assessment(Availability.READY)
-        return Assessment(Availability.AVAILABLE, is_protected=is_protected)
+                return _ON_TRIAL
+        return terms.passed
 
     def is_available(self, instance: Instance) -> bool:
         """Return whether a deployment may count on a new instance."""
         assessment = self.assess(instance, is_awaited=True)
-        return assessment.state.is_working and assessment.waits_for is None
+        return assessment is not _DOWN and assessment.waits_for is None
+
+    def reset_terms(self, app_id: str) -> None:
+        """Call this when the app's record or definition has changed."""
+        self._terms.pop(app_id, None)
+
+    def _find_terms(self, spec: RunSpec) -> _Terms:
+        cached = self._terms.get(spec.id)
+        if cached and (terms := cached.get(spec.version)):
+            return terms
+
+        record, configuration = self.records.get(spec.id), config_version(spec)
+        release, baseline = record.open_release, record.baseline
+        is_baseline = baseline is not None and baseline.configuration == configuration
+        is_current = configuration == config_version(self.find_spec(spec.id) or spec)
+        available = Assessment(Availability.AVAILABLE, is_protected=is_baseline and release is not None)
+        terms = self._terms.setdefault(spec.id, {})[spec.version] = _Terms(
+            record=record,
+            release=release,
+            is_baseline=is_baseline,
+            is_released=release is not None and release.configuration == configuration,
+            has_checks=has_checks(spec),
+            ports=self.records.list_ports(spec, baseline),
+            passed=available if is_baseline or is_current else _READY,
+        )
+        return terms
 
     def observe(
         self, app: RunSpec, running: Sequence[Instance], *, probes_ports: bool = False, is_surveying: bool = False
@@ -101,20 +144,24 @@ class Assessor:
         """
         earlier = self._observations.get(app.id, _Observation())
         observation = self._observations[app.id] = _Observation()
+        now = self.clock.monotonic()
         for instance in running:
-            if self.assess(instance, probes_ports=probes_ports).state.is_working:
-                since = earlier.working_since.get(instance.task_id, self.clock.monotonic())
-                observation.working_since[instance.task_id] = since
+            if self.assess(instance, probes_ports=probes_ports).waits_for is None:
+                task_id = instance.task_id
+                observation.working_since[task_id] = earlier.working_since.get(task_id, now)
 
         if release := self.records.get(app.id).open_release:
             seconds = release.compute_stable_seconds(app)
             has_old = any(not (release.is_replacement(instance) or self.is_crashing(instance)) for instance in running)
-            is_stable = any(self.is_stable(instance, seconds) for instance in filter(release.is_replacement, running))
+            seasoned = {id for id, since in observation.working_since.items() if now - since >= seconds}
+            candidates = (instance for instance in running if instance.task_id in seasoned)
+            is_stable = any(self.is_stable(one, seconds) for one in filter(release.is_replacement, candidates))
             observation.is_on_trial = seconds > 0 and has_old and not is_stable
             observation.is_surveying = is_surveying
 
     def forget(self, app_id: str) -> None:
         self._observations.pop(app_id, None)
+        self.reset_terms(app_id)
 
     def measure_working_time(self, instance: Instance) -> float | None:
         """Return for how many seconds `observe` has seen the instance working, or None if it does not work."""
@@ -129,10 +176,11 @@ class Assessor:
         worked = self.measure_working_time(instance)
         return worked is not None and worked >= seconds and not (seconds and self.is_crashing(instance))
 
-    def compute_seconds_until_stable(self, instances: Sequence[Instance], seconds: float) -> float:
-        """Return when the next of these instances will have worked for `seconds`, or infinity."""
-        times = map(self.measure_working_time, instances)
-        return min((seconds - worked for worked in times if worked is not None and worked < seconds), default=math.inf)
+    def compute_seconds_until_stable(self, app_id: str, seconds: float) -> float:
+        """Return when the next of the app's observed instances will have worked for `seconds`, or infinity."""
+        now, connected = self.clock.monotonic(), self.get_seconds_connected()
+        times = (min(now - since, connected) for since in set(self._observations[app_id].working_since.values()))
+        return min((seconds - worked for worked in times if worked < seconds), default=math.inf)
 
     def may_be_network(self, instances: Sequence[Instance]) -> bool:
         """Return whether the network may be the reason for all failed health checks of these instances."""
@@ -212,11 +260,15 @@ class Assessor:
                 return Assessment(Availability.UNKNOWN, WaitsFor.READINESS_CHECK)
         return None
 
-    def _assess_ports(self, instance: Instance, record: ReleaseRecord) -> Assessment | None:
+    def _assess_ports(self, instance: Instance, terms: _Terms) -> Assessment | None:
         """Return None if the instance has opened the required ports."""
-        wait = None
-        for index in self.records.list_ports(instance.app, record.baseline):
+        if terms.listening.get(instance.id) == instance.task_id:
+            return None
+
+        wait, is_open = None, True
+        for index in terms.ports:
             state = self.ports.query_state(instance, index) if can_probe(instance, index) else PortState.OPEN
+            is_open = is_open and state is PortState.OPEN
             if state is PortState.CLOSED:
                 return Assessment(Availability.STARTING, WaitsFor.PORT, index)
 
@@ -226,4 +278,7 @@ class Assessor:
                 self.ports.warn_of_silence(instance, index)
             elif state is not PortState.OPEN:
                 wait = Assessment(Availability.UNKNOWN, WaitsFor.PORT, index)
+
+        if is_open:
+            terms.listening[instance.id] = instance.task_id
         return wait

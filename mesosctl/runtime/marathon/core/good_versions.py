@@ -30,6 +30,7 @@ from mesosctl.shared.marathon_model.answers.ports import PortState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS
 
 _SAMPLE_SIZE = 10
+_SAME_START_SECONDS = 3.0
 Samples = dict[str, list[Instance]]
 """Some running instances of each configuration."""
 
@@ -69,7 +70,7 @@ class GoodVersions:
             self.promote(app, samples)
             good = self.records.get(app_id).last_good
             if not (good and good.configuration in samples):
-                return self.assessor.compute_seconds_until_stable(sampled, STABLE_SECONDS)
+                return self.assessor.compute_seconds_until_stable(app_id, STABLE_SECONDS)
             self._unsurveyed.add(app_id)
         self.assessor.forget(app_id)
 
@@ -101,7 +102,9 @@ class GoodVersions:
             if release and release.state == ReleaseState.ROLLING_BACK and not is_released:
                 continue
 
-            seconds = release.policy.stable_seconds if release and is_released else STABLE_SECONDS
+            seconds = STABLE_SECONDS
+            if release:
+                seconds = release.policy.stable_seconds if is_released else max(seconds, release.earlier_stable_seconds)
             # Outside a release, an app's own checks decide, even if it has stopped using a port.
             ports_from = None if has_checks(app) and not release else record.baseline
             if not self._is_proven(sample, seconds, ports_from):
@@ -139,11 +142,14 @@ class GoodVersions:
                 continue
 
             closed = by_state[PortState.CLOSED]
-            if index in ports:
-                has_standby = any(self.clock.now() - instance.since >= LISTEN_SECONDS for instance in closed)
-            else:
+            has_standby = any(self.clock.now() - instance.since >= LISTEN_SECONDS for instance in closed)
+            if index in shared_ports:
                 # A port stays shared if only the standbys have been stopped.
-                has_standby = bool(closed) or (index in shared_ports and not is_complete)
+                has_standby = bool(closed) or not is_complete
+            elif index not in ports:
+                # An instance that was started clearly after those that listen may only need more time.
+                latest_start = max(instance.since for instance in by_state[PortState.OPEN]) + _SAME_START_SECONDS
+                has_standby |= any(instance.since <= latest_start for instance in closed)
             (shared_ports if has_standby else ports).add(index)
             (ports if has_standby else shared_ports).discard(index)
 

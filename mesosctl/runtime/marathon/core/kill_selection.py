@@ -51,19 +51,19 @@ def select(
     candidates = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
     group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
-    assessments = {instance.id: assess(instance) for instance in candidates}
 
     def rank(instance: Instance) -> tuple[bool, int, int, bool, bool, list[int]]:
         # The lowest rank is killed first, so the sizes of the instance's groups are negated.
         negated_group_sizes = [
             -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
         ]
+        assessment = assess(instance)
         is_current_configuration = config_version(instance.app) == current_configuration
         return (
             instance.id not in preferred,
             _rank_condition(instance),
-            _AVAILABILITY_BY_KILL_ORDER.index(assessments[instance.id].state),
-            assessments[instance.id].is_protected,
+            _AVAILABILITY_BY_KILL_ORDER.index(assessment.state),
+            assessment.is_protected,
             is_current_configuration,
             negated_group_sizes,
         )

@@ -184,15 +184,15 @@ class Marathon:
         self.images = ImagePins(options, self.history, self._instances)
         self._launcher.add_image_request = self.images.add_request
         self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
-        self.release_records = ReleaseRecords(self.history, self._instances)
-        self._assessor = Assessor(
+        self.release_records = ReleaseRecords(self.history, self._instances, lambda id: self._assessor.reset_terms(id))
+        self._assessor: Assessor = Assessor(
             clock=clock,
             records=self.release_records,
             health=self._health,
             readiness=self._readiness,
             ports=self.ports,
             crashes=self.crashes,
-            choose_definition=self._choose_definition,
+            find_spec=lambda app_id: self._specs.get(app_id),
             may_serve=self._may_serve,
             is_inherited=self._is_inherited,
             get_seconds_connected=lambda: self._seconds_connected,
@@ -894,6 +894,9 @@ class Marathon:
         # Prefer the instances whose tasks have already ended.
         resumed = sorted(stopped, key=lambda instance: instance.task is not None)[:count]
         for instance in resumed:
+            # While its old task is still stopping, an upgrade would suspend the instance again, and so on without end.
+            if desired.replace and instance.task and config_version(instance.app) != config_version(app):
+                continue
             self._lifecycle.run_again(_replace(instance, created=created), app)
 
         for _ in range(count - len(resumed)):

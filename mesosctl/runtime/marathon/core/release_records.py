@@ -8,7 +8,7 @@ it writes that history, so a change that it makes cannot leave an outdated recor
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from msgspec.structs import replace
 
@@ -26,7 +26,10 @@ _OUTDATED_SECONDS = 3600.0
 
 
 class ReleaseRecords:
-    def __init__(self, history: Histories, instances: Instances) -> None:
+    """`changed(app_id)` is called whenever an app's record or definition is replaced."""
+
+    def __init__(self, history: Histories, instances: Instances, changed: Callable[[str], None]) -> None:
+        self._on_changed = changed
         self._history = history
         self._instances = instances
         self._definitions: dict[str, dict[str, RunSpec]] = {}
@@ -89,6 +92,30 @@ class ReleaseRecords:
                 unarmed = replace(deployment, startup_check=replace(deployment.startup_check, rolls_back=False))
                 self.on_update(unarmed, [id for id in deployment.affected if self.get(id).release is None])
 
+        deploying = {app_id for deployment in snapshot.deployments for app_id in deployment.affected}
+        for app_id, spec in specs.items():
+            if app_id not in deploying and self.get(app_id) == ReleaseRecord():
+                self._rebuild_stopped_release(spec)
+
+    def _rebuild_stopped_release(self, spec: RunSpec) -> None:
+        """Protect the old instances that a deployment has left behind, if it was stopped under Marathon 0.8.0."""
+        oldest = min(self._list_running_definitions(spec.id), key=config_version, default=spec)
+        if config_version(oldest) < config_version(spec):
+            release = Release(
+                id="",
+                deployment="",
+                version=spec.version,
+                configuration=config_version(spec),
+                policy=StartupCheck(),
+                state=ReleaseState.STOPPED,
+                target=self.keep_version(oldest, ports_from=None),
+                target_instances=spec.instances,
+            )
+            self._set(spec.id, ReleaseRecord(release=release))
+
+    def _list_running_definitions(self, app_id: str) -> list[RunSpec]:
+        return [instance.app for instance in self._instances.list_by_app(app_id) if instance.is_running]
+
     def on_update(self, deployment: Deployment, app_ids: Collection[str], rolled_back: Collection[str] = ()) -> None:
         """Begin, continue or end the releases of these apps. The caller must store their histories."""
         for app_id in app_ids:
@@ -145,6 +172,7 @@ class ReleaseRecords:
         self, record: ReleaseRecord, deployment: Deployment, policy: StartupCheck, old: RunSpec | None, new: RunSpec
     ) -> Release:
         target, count = self._choose_target(record, old) if old else (None, 0)
+        earlier = record.open_release
         return Release(
             id=deployment.id,
             deployment=deployment.id,
@@ -153,6 +181,7 @@ class ReleaseRecords:
             policy=policy,
             target=target,
             target_instances=count,
+            earlier_stable_seconds=max(earlier.policy.stable_seconds, earlier.earlier_stable_seconds) if earlier else 0,
         )
 
     def _choose_target(self, record: ReleaseRecord, old: RunSpec) -> tuple[KnownVersion | None, int]:
@@ -168,7 +197,7 @@ class ReleaseRecords:
             return good, old.instances
 
         # Nothing has proven good yet. Of the versions that run, the oldest is the one that no other could replace.
-        running = [instance.app for instance in self._instances.list_by_app(old.id) if instance.is_running]
+        running = self._list_running_definitions(old.id)
         if earlier and (not running or earlier.state == ReleaseState.FAILED):
             return None, old.instances
         return self.keep_version(min(running, key=config_version, default=old), ports_from=None), old.instances
@@ -204,3 +233,4 @@ class ReleaseRecords:
         if needed := {known.version: definitions[known.version] for known in record.known_versions}:
             self._definitions[app_id] = needed
         self._history.set_releases(app_id, record)
+        self._on_changed(app_id)

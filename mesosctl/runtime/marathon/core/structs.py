@@ -575,6 +575,8 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target: KnownVersion | None = None
     """The version that a rollback restores, with `target_instances` instances."""
     target_instances: int = 0
+    earlier_stable_seconds: float = 0.0
+    """The longest trial of the releases that this one has overridden. Their versions must still pass it to be good."""
     failed_app: str = ""
     reason: str = ""
     symptom: Symptom | None = None
@@ -621,6 +623,9 @@ class Move(msgspec.Struct, frozen=True):
     count: int
 
 
+_ENDED_STATES = (ReleaseState.SUCCEEDED, ReleaseState.ROLLED_BACK)
+
+
 class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     """An app's last good version, its latest release, and its unfinished drain."""
 
@@ -631,7 +636,7 @@ class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     @property
     def open_release(self) -> Release | None:
         """The latest release, unless it has ended with a version that works."""
-        has_ended = self.release is None or self.release.state in (ReleaseState.SUCCEEDED, ReleaseState.ROLLED_BACK)
+        has_ended = self.release is None or self.release.state in _ENDED_STATES
         return None if has_ended else self.release
 
     @property
