@@ -150,3 +150,15 @@ def test_the_images_for_a_rollback_outlast_many_restarts() -> None:
     needed = {pin.image for pin in world.marathon.images.list_needed(world.marathon.specs["/web"])}
     assert needed == {build(0), build(number - 1), build(number)}
     assert len(world.marathon.history.get_history("/web").images) <= MAX_PINS + 2
+
+
+def test_the_image_of_the_last_good_version_outlasts_many_changes() -> None:
+    world = World(OPTIONS)
+    world.put(define())
+    run(world, build(0))
+    world.clock.advance(10)
+    for number in range(1, MAX_PINS + 5):
+        world.put({"id": "/web", "env": {"ATTEMPT": str(number)}})
+        run(world, build(number))
+
+    assert build(0) in {pin.image for pin in world.marathon.images.list_needed(world.marathon.specs["/web"])}

@@ -283,3 +283,16 @@ def test_a_forwarded_request_is_logged_once_with_the_callers_own_address(
         ("deploy", "127.0.0.9", "/v2/apps (/bank/a)", "refused"),
         ("deploy", "127.0.0.9", "/v2/apps (/shop/b)", "done"),
     ]
+
+
+@pytest.mark.parametrize(("user", "rolls_back"), [("root", False), ("nobody", True)])
+def test_marathon_rolls_back_only_to_what_the_caller_may_deploy(run: Run, user: str, rolls_back: bool) -> None:
+    async def test(api: Api) -> None:
+        await ask(api, "admin", "POST", "/v2/apps", app("/shop/web", user=user))
+        await api.settle()
+        path = "/v2/apps/shop/web?stableSeconds=5&rollback=true"
+        assert (await ask(api, "deploy", "PUT", path, {"user": "nobody", "cmd": "false"})).status == 200
+        (diagnosis,) = (await ask(api, "deploy", "GET", "/v2/diagnoses?id=/shop/web")).json["diagnoses"]
+        assert diagnosis["release"]["rollsBack"] is rolls_back
+
+    run(test)

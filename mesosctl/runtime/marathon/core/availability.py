@@ -267,16 +267,18 @@ class Assessor:
 
         wait, is_open = None, True
         for index in terms.ports:
-            state = self.ports.query_state(instance, index) if can_probe(instance, index) else PortState.OPEN
-            is_open = is_open and state is PortState.OPEN
+            state = self.ports.query_state(instance, index)
+            if state is PortState.OPEN or (state is PortState.UNKNOWN and not can_probe(instance, index)):
+                continue
             if state is PortState.CLOSED:
                 return Assessment(Availability.STARTING, WaitsFor.PORT, index)
 
+            is_open = False
             # A firewall that drops the probes must not block the app for good.
-            has_had_its_time = instance.app.has_health_checks or self.clock.now() - instance.since >= LISTEN_SECONDS
-            if state is PortState.UNKNOWN and has_had_its_time:
+            is_silent = state is PortState.UNKNOWN
+            if is_silent and (terms.has_checks or self.clock.now() - instance.since >= LISTEN_SECONDS):
                 self.ports.warn_of_silence(instance, index)
-            elif state is not PortState.OPEN:
+            else:
                 wait = Assessment(Availability.UNKNOWN, WaitsFor.PORT, index)
 
         if is_open:

@@ -197,10 +197,6 @@ class PortChecks:
 
         Without `repeats`, a port that is not open gets only a single probe.
         """
-        host_port = _find_tcp_host_port(instance, index)
-        if not host_port or not instance.agent:
-            return PortState.UNKNOWN
-
         tests, now = self._tests.setdefault(instance.app_id, {}), self._clock.monotonic()
         if test := tests.get((instance.task_id, index)):
             if test.repeats or test.state in (PortState.OPEN, PortState.PENDING):
@@ -209,6 +205,10 @@ class PortChecks:
                 return test.state
             if not repeats and now < test.asked_at + SINGLE_PROBE_SECONDS:
                 return test.state
+
+        host_port = _find_tcp_host_port(instance, index)
+        if not host_port or not instance.agent:
+            return PortState.UNKNOWN
 
         tests[instance.task_id, index] = _PortTest(now, repeats)
         probe = Probe(
