@@ -10,6 +10,7 @@ from fnmatch import fnmatch
 FEATURES = {
     "apps": (
         "cluster/test_marathon",
+        "cluster/test_releases",
         "cluster/test_shares",
         "cluster/test_shop",
         "integration/test_cli_apply",
@@ -21,6 +22,7 @@ FEATURES = {
         "integration/test_image_pulls",
         "integration/test_jobs_failover",
         "integration/test_registry_login",
+        "integration/test_releases_across_versions",
     ),
     "volumes": (
         "cluster/test_database",
