@@ -179,7 +179,8 @@ class Referee:
 
     def _check_target(self, definition: App) -> None:
         worked = self.apps[definition.id].worked
-        if definition.cmd not in worked:
+        # An app without instances returns to the definition with which it was parked, although that may never have run.
+        if definition.instances and definition.cmd not in worked:
             self._object(definition.id, Invariant.ROLLBACK, f"it returns to {definition.cmd}, not to {sorted(worked)}")
 
     def _works(self, task: Task) -> bool:

@@ -18,6 +18,7 @@ from tests.unit.marathon.releases.steps import (
     Apply,
     Cancel,
     Elect,
+    Kill,
     LoseClients,
     Scale,
     Scenario,
@@ -38,6 +39,7 @@ DATABASE = Shape(instances=1, has_volume=True)
 DEPENDENT = Shape(depends_on_web=True)
 STUCK_RELEASE = (Apply(HANGS, sender=NO_WAIT), Wait(10))
 FORCED_WORKER = (Apply(SLOW, WORKS), Wait(8), Apply(worker=WORKS, force=True))
+LOST_RECORD = (Elect(is_earlier=True), Kill(), Wait(4), Elect())
 
 NAMED = {
     "two bad releases": Scenario((*STUCK_RELEASE, Apply(CRASHES, force=True))),
@@ -51,6 +53,18 @@ NAMED = {
     "a new leader finds only a hanging instance": Scenario((*STUCK_RELEASE, Elect()), DATABASE),
     "a stuck release is scaled through the API": Scenario((Apply(HANGS), Wait(10), Scale(3, force=True))),
     "a late crash with a health check": Scenario((Apply(CRASHES_LATE, stable=30),), CHECKED),
+    "a version is overridden before its stable time": Scenario(
+        (Apply(CRASHES_LATE, stable=30), Wait(12), Apply(CRASHES)), DATABASE
+    ),
+    "the record is rebuilt while an old instance starts": Scenario(
+        (*LOST_RECORD, Wait(2), Apply(HANGS)), Shape(first=SLOW)
+    ),
+    "a stopped release loses its record and is scaled": Scenario(
+        (*STUCK_RELEASE, Cancel(keep=True), Wait(5), *LOST_RECORD, Wait(10), Scale(3))
+    ),
+    "an app with volumes is released while it grows": Scenario(
+        (Scale(4), Apply(WORKS, force=True)), Shape(has_volume=True, minimum_capacity=0.0)
+    ),
 }
 
 
