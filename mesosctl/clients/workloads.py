@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.specs import is_pod, with_instances
 from mesosctl.clients.state import AppState, build_states
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 
 
@@ -22,12 +23,12 @@ def read_states(marathon: MarathonClient) -> dict[str, AppState]:
 def scale(marathon: MarathonClient, app: AppState, instances: int, *, check: StartupCheck | None = None) -> None:
     """Set the number of instances of an app or a pod.
 
-    If a deployment of it is in progress, this overrides the deployment if it only scales, and otherwise raises Locked.
+    Raises Locked if a deployment of it is in progress that neither only scales it nor rolls it back.
     """
     if is_pod(app.spec):
-        marathon.update_pod(with_instances(app.spec, instances), force=app.is_scaling, check=check)
+        marathon.update_pod(with_instances(app.spec, instances), force=_may_override(marathon, app), check=check)
     else:
-        marathon.update(app.id, {"instances": instances}, force=app.is_scaling, check=check)
+        marathon.update(app.id, {"instances": instances}, force=_may_override(marathon, app), check=check)
 
 
 def retire(marathon: MarathonClient, app: AppState, ids: Sequence[str]) -> None:
@@ -39,4 +40,17 @@ def retire(marathon: MarathonClient, app: AppState, ids: Sequence[str]) -> None:
         marathon.remove_pod_instances(app.id, ids)
         scale(marathon, app, app.desired_instances - len(ids))
     else:
-        marathon.kill(ids, scale=True, force=app.is_scaling)
+        marathon.kill(ids, scale=True, force=_may_override(marathon, app))
+
+
+def _may_override(marathon: MarathonClient, app: AppState) -> bool:
+    """Return whether scaling may take over the app's deployment.
+
+    A rollback continues after scaling. It may be waiting for the very instance that a stuck drain has added, and must
+    not keep that drain from being cancelled.
+    """
+    if app.is_scaling:
+        return True
+    overview = marathon.overview(app.id) if app.actions else None
+    release = overview.diagnosis.release if overview else None
+    return release is not None and release.state == ReleaseState.ROLLING_BACK

@@ -201,11 +201,15 @@ def test_a_failed_release_does_not_let_a_stuck_drain_kill_the_instance_that_serv
     operator("drain a1 -y --timeout 3", ExitCode.FAILED)
     assert "a drain is moving /web" in operator("app restart web", ExitCode.REFUSED)["error"]["message"]
     operator("app restart web --force --stable 1 --timeout 10", ExitCode.FAILED)
-    operator.marathon.until_deployed()
 
     failed = operator("drain a1 -y --timeout 3", ExitCode.FAILED)
     assert "the port $PORT0 refuses connections" in failed["error"]["message"]
     assert old in operator.running()
+
+    # The rollback still waits for the replacement's port, which must not block the way out.
+    operator("undrain a1")
+    operator.marathon.until_deployed()
+    assert list(operator.running()) == [old]
 
     may_listen.touch()
     operator("drain a1 -y")
