@@ -529,7 +529,7 @@ def test_rolling_a_change_back_deletes_nothing(page: Page, marathon: Marathon) -
     page.get_by_role("navigation").get_by_role("link", name="Deployments").click()
     page.get_by_role("button", name=re.compile("^Roll back ")).click()
     expect(dialog(page)).to_contain_text("Roll back /stays?")
-    expect(dialog(page)).to_contain_text("/stays gets back the configuration and the number of instances")
+    expect(dialog(page)).to_contain_text("/stays gets back the last configuration that worked")
     button(dialog(page), "Roll back").click()
     expect(page.get_by_text("No deployment is in progress.")).to_be_visible()
     assert marathon.get("/v2/apps/stays").json["app"]["cpus"] == SMALL["cpus"]

@@ -102,7 +102,7 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
 @with_output_document("app cancel")
 @id_argument
 @click.option(
-    "--keep", is_flag=True, help="Do not roll back. Keep the new definition, and leave all instances as they are."
+    "--keep", is_flag=True, help="Do not roll back. Keep the new definition, and the old instances still needed."
 )
 @yes_option
 @deployment_options
