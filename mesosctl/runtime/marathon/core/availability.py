@@ -19,7 +19,15 @@ from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
-from mesosctl.runtime.marathon.core.structs import Assessment, Goal, Instance, Release, ReleaseRecord, has_checks
+from mesosctl.runtime.marathon.core.structs import (
+    Assessment,
+    Condition,
+    Goal,
+    Instance,
+    Release,
+    ReleaseRecord,
+    has_checks,
+)
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability, PortState
@@ -28,6 +36,10 @@ from mesosctl.shared.marathon_model.names import describe_port
 
 _DOWN, _READY = Assessment(Availability.DOWN), Assessment(Availability.READY)
 _ON_TRIAL = Assessment(Availability.READY, WaitsFor.STABLE)
+_MAY_HAVE_STARTED = Assessment(Availability.UNKNOWN, WaitsFor.LAUNCH)
+_LAUNCHING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING)
+_RECONCILE_SECONDS = 5.0
+"""How long the master gets to tell a new leader what has become of the tasks."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -65,6 +77,7 @@ class Assessor:
     ports: PortChecks
     crashes: Crashes
     find_spec: Callable[[str], RunSpec | None]
+    is_leaving: Callable[[Instance], bool]
     may_serve: Callable[[Instance], bool]
     is_inherited: Callable[[Instance], bool]
     """Tells whether an earlier leader launched an instance's task."""
@@ -81,8 +94,11 @@ class Assessor:
 
         `is_awaited` starts the readiness checks, which only new instances must pass.
         """
-        if not instance.is_running:
+        if instance.condition is not Condition.RUNNING:
+            return _MAY_HAVE_STARTED if self._may_have_started(instance) else _DOWN
+        if self.is_leaving(instance):
             return _DOWN
+
         terms = self._find_terms(instance.app)
         release, move = terms.release, terms.record.move
 
@@ -146,7 +162,7 @@ class Assessor:
         observation = self._observations[app.id] = _Observation()
         now = self.clock.monotonic()
         for instance in running:
-            if self.assess(instance, probes_ports=probes_ports).waits_for is None:
+            if self.assess(instance, probes_ports=probes_ports).state.is_working:
                 task_id = instance.task_id
                 observation.working_since[task_id] = earlier.working_since.get(task_id, now)
 
@@ -243,6 +259,12 @@ class Assessor:
                 fix = "repair the app or that host, or cancel the drain with `mesosctl undrain HOST`"
                 return [AppWarning(code=WarningCode.PORT_UNOPENED, message=message, fix=fix)]
         return []
+
+    def _may_have_started(self, instance: Instance) -> bool:
+        """Return whether a task of an app in a release may have started unnoticed, while there was no leader."""
+        if instance.condition not in _LAUNCHING or self.get_seconds_connected() >= _RECONCILE_SECONDS:
+            return False
+        return self.is_inherited(instance) and self.records.get(instance.app_id).open_release is not None
 
     def _assess_checks(self, instance: Instance, needs_readiness: bool) -> Assessment | None:
         """Return None if the instance passes its health and readiness checks."""

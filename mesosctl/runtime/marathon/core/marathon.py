@@ -194,6 +194,7 @@ class Marathon:
             crashes=self.crashes,
             find_spec=lambda app_id: self._specs.get(app_id),
             may_serve=self._may_serve,
+            is_leaving=self.is_leaving,
             is_inherited=self._is_inherited,
             get_seconds_connected=lambda: self._seconds_connected,
         )

@@ -157,9 +157,8 @@ class Releases:
         if len(active) < app.instances or any(config_version(one.app) != release.configuration for one in active):
             return False
         seconds = release.compute_stable_seconds(app)
-        for instance in filter(release.is_replacement, active):
-            if self.core.is_leaving(instance) or not self.assessor.is_stable(instance, seconds):
-                return False
+        if not all(self.assessor.is_stable(instance, seconds) for instance in filter(release.is_replacement, active)):
+            return False
         if not active or release.state == ReleaseState.ROLLING_BACK or release.policy.is_move:
             return True
 
