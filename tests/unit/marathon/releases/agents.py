@@ -18,6 +18,8 @@ from tests.helpers.runtime.marathon_core import START, offer
 from tests.unit.marathon.residents import label
 
 HOSTS = ("a1", "a2", "a3")
+SLOW_STOP_SECONDS = 6
+"""How long a slow program takes to exit after a kill has closed its port."""
 
 
 class Program(Enum):
@@ -55,6 +57,7 @@ class Task:
     state: TaskState = TaskState.TASK_STAGING
     age: int = 0
     is_killed: bool = False
+    seconds_stopping: int = 0
 
     @property
     def runs(self) -> bool:
@@ -91,7 +94,9 @@ class Agents:
         for task in list(self.tasks.values()):
             before = task.state
             task.age += task.runs
-            if task.is_killed or task.age >= task.program.exits_after:
+            task.seconds_stopping += task.is_killed
+            has_stopped = task.seconds_stopping >= (SLOW_STOP_SECONDS if task.program is Program.SLOW else 1)
+            if has_stopped or task.age >= task.program.exits_after:
                 task.state = TaskState.TASK_KILLED if task.is_killed else TaskState.TASK_FAILED
                 self._ended[task.id] = self.tasks.pop(task.id)
             else:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any
@@ -201,7 +201,17 @@ class Cluster:
                 restart.append(id)
         check = self._leader.read_check(check)
         planned = marathon.plan_update(marathon.root, root, restart=restart, startup_check=check)
+        if force and check is None:
+            self._note_plain_override(planned.deployment.affected)
         return marathon.commit_update(planned, force=force)
+
+    def _note_plain_override(self, ids: Collection[str]) -> None:
+        """In Marathon's own API, a forced request stops another plain deployment for all its apps."""
+        for progress in self._marathon.deployments:
+            affected = set(progress.deployment.affected)
+            if progress.deployment.startup_check is None and not affected.isdisjoint(ids):
+                for id in affected.difference(ids):
+                    self._referee.note_stop(id)
 
     def _release(self, versions: Mapping[str, str], sender: Sender, *, force: bool, stable: int = 5) -> None:
         changes = {id: {"cmd": version} for id, version in versions.items()}
@@ -223,6 +233,8 @@ class Cluster:
         self._observe_marathon()
 
     def _kill(self, id: str, tasks: list[Task], *, scale: bool) -> None:
+        if scale:
+            self._note_plain_override([id])
         self._marathon.kill([task.id for task in tasks], scale=scale, force=True)
         if scale:
             self._referee.note_scaling(self._marathon.apps[id])

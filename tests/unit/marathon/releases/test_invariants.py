@@ -65,6 +65,11 @@ NAMED = {
     "an app with volumes is released while it grows": Scenario(
         (Scale(4), Apply(WORKS, force=True)), Shape(has_volume=True, minimum_capacity=0.0)
     ),
+    "a release follows a kill": Scenario((Kill(), Apply(HANGS)), Shape(minimum_capacity=0.5)),
+    "scaling down follows a kill": Scenario((Kill(), Scale(1)), Shape(first=SLOW)),
+    "tasks have started while there was no leader": Scenario(
+        (Apply(WORKS), Wait(2), Elect(after=100), Scale(3, force=True), Apply(HANGS, force=True))
+    ),
 }
 
 
