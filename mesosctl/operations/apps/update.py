@@ -179,7 +179,7 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(
             connection, emit, self.options, zero_instance_apps=[change.id], risks=list_data_risks(plan.verdict)
         )
-        before = fetch_app_states(connection.marathon, [change.id]).get(change.id)
+        before = fetch_app_states(connection.marathon, [change.id]).get(change.id) if self.options.wait else None
         # Scaling with --force takes over an unfinished release, and so may replace old instances too.
         deployment = specs.update(
             connection.marathon, change.before, change.after, force=self.force, check=StartupCheck()
