@@ -47,6 +47,7 @@ def test_a_failing_readiness_check_is_reported_and_fails_at_the_timeout():
     site.release(policy, cmd="v2", readinessChecks=[{"name": "warm", "intervalSeconds": 11}])
     site.run(90)
     assert (site.diagnosis.deploying.stuck, site.diagnosis.release.state) == (True, "deploying")
+    assert site.diagnosis.deploying.reason == "waiting for the readiness check: warm fails: HTTP status 500"
     site.run(15)
     assert site.commands == ["v1"]
     assert site.diagnosis.release.reason.endswith("90 s: the readiness check warm fails on a1: HTTP status 500")

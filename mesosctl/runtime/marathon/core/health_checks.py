@@ -467,9 +467,9 @@ class ReadinessChecks:
         return all(key in self._results and self._results[key].ready for key in keys)
 
     def last_error(self, instance: Instance) -> str:
-        """Return why the instance has failed a readiness check, or "" if there is no failure yet."""
+        """Return which readiness check the instance has failed and why, or "" if there is no failure yet."""
         results = (self._results.get((instance.task_id, number)) for number in range(len(instance.app.readinessChecks)))
-        return next((result.cause for result in results if result and result.cause), "")
+        return next((f"{result.name} fails: {result.cause}" for result in results if result and result.cause), "")
 
     def results(self, app_id: str) -> tuple[ReadinessResult, ...]:
         return tuple(self._results[key] for key in self._keys_by_app.get(app_id, ()))
