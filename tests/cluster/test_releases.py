@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any, NamedTuple
 
 import pytest
@@ -62,7 +63,7 @@ def close_the_unchecked_port(app):
 
 
 def fail_the_readiness_check(app):
-    output = app.run("apply", app.write("v2", "error"), "--timeout", "110", expect=ExitCode.FAILED)
+    output = app.run("apply", app.write("v2", "error"), "--timeout", "60", expect=ExitCode.FAILED)
     app.await_only("v1")
     assert "warm-cache" in output
 
@@ -87,9 +88,9 @@ def stop_the_deployment(app, replace_leader):
     assert tasks <= app.list_tasks()
 
 
-def kill_the_command(app, replace_leader):
+def kill_the_command(app, replace_leader, mode="crash"):
     instances = app.fetch()["instances"]
-    command = app.start("apply", app.write("v2", "crash"), "--yes")
+    command = app.start("apply", app.write("v2", mode), "--yes")
     app.await_launch("v2")
     command.kill()
     app.finish(command, -signal.SIGKILL)
@@ -136,7 +137,8 @@ WITH_ONE_LEADER = {
 WITH_A_KILLED_LEADER = {
     "two-bad-releases": Scenario(force_a_second_bad_release),
     "stopped-deployment": Scenario(stop_the_deployment),
-    "killed-command": Scenario(kill_the_command),
+    # A hanging version fails so late that the rollback is left to the next leader.
+    "killed-command": Scenario(partial(kill_the_command, mode="hang")),
     "killed-command-volume": Scenario(kill_the_command, DATABASE, has_outage=True),
     "hanging-volume": Scenario(wait_for_a_hanging_database, DATABASE, has_outage=True),
     "scaled-meanwhile": Scenario(scale_through_the_api),

@@ -10,7 +10,7 @@ import msgspec
 from tests.unit.marathon.releases.agents import HOSTS, Program
 
 WEB, WORKER = APPS = ("/web", "/worker")
-PAUSES = (0, 1, 2, 3, 4, 5, 6, 8, 10, 12, 18, 25, 30, 90)
+PAUSES = (0, 0, 0, 0, 1, 1, 2, 2, 3, 4, 5, 6, 8, 10, 12, 18, 25, 30, 90)
 """The seconds between two steps. Most steps should come while the previous one is still being carried out."""
 
 
@@ -155,7 +155,7 @@ def _draw_step(random: Random) -> Step:
         Restart(app, sender, force): 2,
         RollBack(app): 2,
         Scale(random.randrange(5), app, force): 4,
-        Kill(app, scale=random.random() < 0.3): 2,
+        Kill(app, scale=random.random() < 0.3): 3,
         Cancel(app, keep=random.random() < 0.5, is_plain=random.random() < 0.5): 5,
         Drain(random.choice(HOSTS)): 2,
         LoseClients(): 2,

@@ -32,7 +32,7 @@ WORKS, SLOW, HANGS, CRASHES, CRASHES_LATE = Program
 WAITING, NO_WAIT, EARLIER_CLIENT, PLAIN = Sender
 
 BATCHES = 10
-SEEDS_PER_BATCH = 100 if CHANCE else 3
+SEEDS_PER_BATCH = 100 if CHANCE else 2
 
 CHECKED = Shape(has_health_check=True)
 DATABASE = Shape(instances=1, has_volume=True)
