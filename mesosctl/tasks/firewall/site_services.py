@@ -118,5 +118,6 @@ def _advise(cluster: Cluster, host: Host, facts: Facts) -> str:
     line = f"resources: {{{values}}}"
     advice = "move the service to another port, or take its port out of the tasks' range with this line"
     if cluster.origins.is_declared_by_list(host.name):
-        return f'{advice} in the inventory:\n    host_settings: {{"{host.name}": {{{line}}}}}'
+        place = "under `host_settings:` in the inventory (merge it if the host has an entry there)"
+        return f'{advice} {place}:\n    "{host.name}": {{{line}}}'
     return f"{advice} under hosts.{host.name} in the inventory:\n    {line}"

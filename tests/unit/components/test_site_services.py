@@ -45,7 +45,7 @@ def judge(address, *lines, more=""):
 def test_harm_is_refused_until_the_inventory_has_the_line_and_only_before_the_rules_exist(address, lines):
     (refusal,), warnings = judge(address, *lines)
     assert not warnings
-    assert judge(address, *lines, more=refusal.fix.splitlines()[-1].strip()) == ([], [])
+    assert judge(address, *lines, more=f"host_settings:\n{refusal.fix.splitlines()[-1]}") == ([], [])
 
     refusals, warnings = judge(address, *lines, "task_port_rules ", "firewall_added ufw - 31000-32000 0.0.0.0/0")
     assert (len(refusals), len(warnings)) == (0, 1)
@@ -74,3 +74,9 @@ def test_the_line_keeps_reserved_ports_and_the_hosts_other_resources():
     resources = '{cpus: 2, ports: "[31000-31099]", ports(db): "[31400-31499]"}'
     (refusal,), _ = judge(PUBLIC, API, more=f"host_settings: {{{PUBLIC}: {{resources: {resources}}}}}")
     assert '{cpus: "2", ports: "[31000-31099]", ports(db): "[31400-31442,31444-31499]"}' in refusal.fix
+
+
+def test_the_line_fits_beside_that_of_another_host():
+    settings = "host_settings:\n    10.0.0.1: {zone: a}\n"
+    (refusal,), _ = judge(PUBLIC, API, more=settings)
+    assert judge(PUBLIC, API, more=settings + refusal.fix.splitlines()[-1]) == ([], [])
