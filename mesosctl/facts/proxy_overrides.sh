@@ -99,7 +99,7 @@ encode_file() { [ ! -f "$1" ] || base64 -w 0 <"$1"; }
 send_former_file() {
 	_present='' _copy=$override_root${1%.*}-former.${1##*.} _backup=$override_root/var/lib/mesosctl/original/$2
 	if is_sites_file "$override_root$1"; then _present=$(encode_file "$override_root$1"); fi
-	if [ -n "$_present" ] || [ -f "$_copy" ]; then
+	if [ -n "$_present" ] || [ -f "$_copy" ] || [ -r "$_backup" ]; then
 		tell override_former "$1:$_present:$(encode_file "$_copy"):$(encode_file "$_backup")"
 	fi
 }

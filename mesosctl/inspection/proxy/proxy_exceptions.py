@@ -16,7 +16,7 @@ from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import maven
 from mesosctl.tasks.proxy.tool import find_assignments
-from mesosctl.tasks.proxy_overrides import bypass_lists, edits, syntax
+from mesosctl.tasks.proxy_overrides import bypass_lists, edits, former_files, syntax
 from mesosctl.tasks.proxy_overrides.kinds import KINDS
 
 _OVERRIDDEN_KINDS = ("environment", "shell-early", "docker-unit-early")
@@ -82,11 +82,18 @@ def _locate(file: CandidateFile, setting: syntax.Setting) -> str:
 def find_lost_entries(cluster: Cluster, host: Host, facts: Facts) -> dict[str, list[str]]:
     """Return, by path, the entries that only an older no_proxy has, if mesosctl's list takes the place of that one."""
     texts: dict[str, str] = {}
-    if "docker" in list_searched_tools(cluster, host):
+    tools = list_searched_tools(cluster, host)
+    if "docker" in tools:
         texts |= {path: text for path, text in facts.proxy_files.docker.items() if "mesosctl" not in text}
     for file in facts.proxy_overrides.files:
         if file.path in _OVERRIDDEN_PATHS or any(kind in _OVERRIDDEN_KINDS for kind in file.kinds):
             texts[file.path] = edits.read_original_text(file)
+
+    # An earlier run, which may have been interrupted, has already replaced these files.
+    for former in facts.proxy_overrides.former_files:
+        if not former.present and ("profile" if former.is_profile else "docker") in tools:
+            path = former.copy_path if former.copy else f"the former {former.path}"
+            texts[path] = former_files.merge_site_texts(former)
 
     older_lists = maven.list_older_exceptions(cluster, facts)
     for path, text in texts.items():

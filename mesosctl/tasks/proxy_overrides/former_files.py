@@ -47,7 +47,7 @@ def surround_with_copy(ours: File | FileReverted, facts: Facts) -> list[Resource
     if former.copy_path not in facts.ownership.paths:
         return [*before, ours]
 
-    text = _merge_site_texts(former)
+    text = merge_site_texts(former)
     merge = _build_command(former, ours, "keep the edits of", text, check="is_merged", apply="merge_copy")
     delete = _build_command(former, ours, "remove", "", check="is_copy_deleted", apply="delete_copy")
     applied = [*before, ours] if isinstance(ours, File) else [merge, ours, delete]
@@ -71,7 +71,7 @@ def list_new_profiles(facts: Facts) -> list[CandidateFile]:
 def _plan_copy(former: FormerFile) -> str:
     """Return the text that the copy must have while mesosctl's file is in place, or "" if no copy is needed."""
     if _PROXY_OR_SYNTAX.sub("", former.present) or (former.present and former.copy):
-        text = _HEADING.format(name=former.name) + _disable_proxy(former, _merge_site_texts(former))
+        text = _HEADING.format(name=former.name) + _disable_proxy(former, merge_site_texts(former))
     else:
         text = former.copy
 
@@ -82,7 +82,7 @@ def _plan_copy(former: FormerFile) -> str:
     return text
 
 
-def _merge_site_texts(former: FormerFile) -> str:
+def merge_site_texts(former: FormerFile) -> str:
     """Return the text that the site's file would have now if mesosctl had never replaced it."""
     if not former.copy:
         return former.present or former.backup

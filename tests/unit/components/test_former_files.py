@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from mesosctl.inspection.proxy.proxy_exceptions import find_lost_entries
 from mesosctl.model.report import Status
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
@@ -14,7 +15,7 @@ from mesosctl.resources.types import File, FileReverted
 from mesosctl.tasks.proxy.docker import DROP_IN
 from mesosctl.tasks.proxy.shells import PROFILE
 from mesosctl.tasks.proxy_overrides import former_files
-from tests.unit.components.proxy_tree import NEW, OLD, Tree, run_shell
+from tests.unit.components.proxy_tree import CLUSTER, HOST, NEW, OLD, Tree, run_shell
 
 SEEDS = random.sample(range(10**6), 40) if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else range(3)
 BOTH_FILES = pytest.mark.parametrize("path", [PROFILE, DROP_IN], ids=["profile", "drop-in"])
@@ -161,3 +162,14 @@ def test_a_copy_that_is_edited_during_the_run_is_not_deleted(tmp_path):
     assert Status.FAILED in site.run(planned)
     site.perform("unset")
     assert read(site.file) == site.original + "SITE2=2\n"
+
+
+@BOTH_FILES
+@pytest.mark.parametrize("other_setting", ["", " SITE1=1"], ids=["without a copy", "with a copy"])
+def test_the_exceptions_of_a_replaced_file_are_still_reported(tmp_path, path, other_setting):
+    site = Site(tmp_path, path)
+    edit(site.file, "", f"{site.prefix}no_proxy=localhost,.acme.test{other_setting}\n")
+    site.perform("set")
+
+    assert site.copy.exists() == bool(other_setting)
+    assert list(find_lost_entries(CLUSTER, HOST, site.gather()).values()) == [[".acme.test"]]
