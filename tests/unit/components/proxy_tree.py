@@ -36,7 +36,7 @@ CLUSTER, NO_PROXY = behind("new"), behind("")
 
 def run_shell(program, read_line):
     done = subprocess.run(["sh"], input=program, text=True, capture_output=True, check=False)
-    assert done.stderr == ""
+    assert not done.stderr, done.stderr
     for line in done.stdout.splitlines():
         read_line(line)
 

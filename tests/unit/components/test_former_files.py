@@ -45,7 +45,7 @@ class Site(Tree):
 
     def run(self, resources, *, revert=False):
         program = compile_program(resources, Mode(write=True, revert=revert), nonce="-", step_timeout=9)
-        for folder in (self.path.rpartition("/")[0], STATE_DIR):
+        for folder in (self.path.rpartition("/")[0], STATE_DIR, "/run/mesosctl-check"):
             program = program.replace(folder, f"{self.root}{folder}")
         reader = ResultReader(resources, "-", mask=str)
         run_shell(f"sync() {{ :; }}\n{program}", reader.read_line)
