@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from mesosctl.facts.proxy_overrides import CandidateFile
 from mesosctl.model import Cluster
@@ -51,3 +52,11 @@ def extend_list(cluster: Cluster, file: CandidateFile, written: str) -> str:
             break
         text, separator = text + separator + entry, ","
     return text + quote
+
+
+def remove_entries(written: str, entries: Iterable[str]) -> str:
+    """Return a value, as it is written in the file, without one occurrence of each entry and its comma."""
+    for entry in entries:
+        whole_entry = rf"""(?<![^\s,="']){re.escape(entry)}(?![^\s,"'])"""
+        written = re.sub(f",{whole_entry}|{whole_entry},?", "", written, count=1)
+    return written

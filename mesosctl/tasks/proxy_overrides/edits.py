@@ -122,7 +122,7 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
         is_ours = setting in values
         original = values[setting].original if is_ours else present
         extended = bypass_lists.extend_list(cluster, file, original) if may_disable or is_ours else present
-        if extended != present:
+        if set(bypass_lists.split_entries(extended)) != set(bypass_lists.split_entries(present)):
             action, line = Action.UPDATE if is_ours else Action.EXTEND, find_line(file.text, setting.key_span[0])
             changes.append(Change(action=action, line=line, span=setting.value_span, text=extended))
             values[setting] = ReplacedValue(key=key, line=line, original=original, written=extended)
@@ -257,7 +257,24 @@ def _match_noted_values(file: CandidateFile) -> dict[Setting, ReplacedValue]:
         }
         if distances:
             matched[min(distances, key=distances.__getitem__)] = value
+
+    for value in file.note.values:
+        if value not in matched.values():
+            matched |= _match_edited_list(file, value, [setting for setting in settings if setting not in matched])
     return matched
+
+
+def _match_edited_list(
+    file: CandidateFile, value: ReplacedValue, settings: Iterable[Setting]
+) -> dict[Setting, ReplacedValue]:
+    """Return the no_proxy, if any, that still has all of mesosctl's entries. Its other entries are the site's."""
+    added = set(bypass_lists.split_entries(value.written)) - set(bypass_lists.split_entries(value.original))
+    for setting in settings:
+        key, present = _read_assignment(file, setting)
+        is_same_list = setting.subject == BYPASS_LIST and key == value.key
+        if is_same_list and added.issubset(bypass_lists.split_entries(present)):
+            return {setting: replace(value, original=bypass_lists.remove_entries(present, added), written=present)}
+    return {}
 
 
 def _read_assignment(file: CandidateFile, setting: Setting) -> tuple[str, str]:

@@ -309,6 +309,23 @@ def test_what_etc_environment_cannot_get_is_a_warning(tree):
     assert ftp.message.startswith("/etc/environment:2 keeps an older proxy for ftp")
 
 
+@pytest.mark.parametrize("quote", ["", '"'])
+@pytest.mark.parametrize("adds_node", [False, True])
+def test_a_list_that_the_site_has_edited_loses_only_our_entries(tree, quote, adds_node):
+    file = tree.write("/etc/environment", f"no_proxy={quote}localhost,old{quote}\n")
+    tree.apply()
+    file.write_text(file.read_text().replace(",old", "").replace(f"{quote}\n", f",mesos.test{quote}\n"))
+
+    assert proxy_exceptions.find_lost_entries(CLUSTER, HOST, tree.gather()) == {"/etc/environment": ["mesos.test"]}
+    assert Status.CHANGED not in tree.run(tree.plan())
+    if adds_node:
+        tree.apply(with_nodes(1), may_disable=False)
+        assert "127.0.1.0" in file.read_text()
+
+    tree.apply(NO_PROXY)
+    assert file.read_text() == f"no_proxy={quote}localhost,mesos.test{quote}\n"
+
+
 def test_entries_that_would_be_lost_are_found(tree):
     tree.write("/etc/environment", 'no_proxy="localhost, *.cs.test"\n# no_proxy=gone\n')
     tree.write(shells.PROFILE, "export no_proxy=$no_proxy,10.0.0.0/8,mirror:80\n")
