@@ -97,10 +97,14 @@ fingerprint() {
 	TZ=UTC0 find "$1" -name __pycache__ -prune -o -type f ! -name '.mesosctl-*' -printf '%P %s %m %U %Ts\n' 2>/dev/null | sort | cksum
 }
 
+# has_edited_files FOLDER: whether its fingerprint has changed since it was unpacked.
+has_edited_files() {
+	[ -f "$1/.mesosctl-files" ] && read -r _unpacked <"$1/.mesosctl-files" && [ "$(fingerprint "$1")" != "$_unpacked" ]
+}
+
 # note_edits INDEX FOLDER: says if the unpacked files were changed. They stay, because the change may be an urgent patch.
 note_edits() {
-	[ -f "$2/.mesosctl-files" ] && read -r _unpacked <"$2/.mesosctl-files" || return 0
-	[ "$(fingerprint "$2")" != "$_unpacked" ] || return 0
+	has_edited_files "$2" || return 0
 	say "$1" note "files in $2 were changed or deleted; to restore them, delete $2/.mesosctl-archive and run bootstrap"
 }
 

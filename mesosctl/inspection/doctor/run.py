@@ -45,7 +45,7 @@ from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
 from mesosctl.inspection.status import control_machine, disks
 from mesosctl.inspection.status.status import ClusterStatus, gather_status, with_disasters
 from mesosctl.model import Cluster, Role
-from mesosctl.problems import Problem
+from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.background import run_in_background
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos.agent import find_memory_warnings
@@ -119,7 +119,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         causes = lost_agents.explain_lost_hosts(cluster, status, causes)
 
     # These faults leave an agent able to run a test task, so they are added to the causes only after the probes.
-    silent_causes = [
+    silent_problems = [
         *silent_faults.probe_hosts(run, find_faulty_hosts(causes)),
         *silent_faults.find_stale_filters(cluster, run.facts),
     ]
@@ -150,7 +150,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         *unlisted,
         *work_causes.find_expiring_ca(cluster, status),
         *causes,
-        *silent_causes,
+        *(problem for problem in silent_problems if problem.severity is not Severity.WARNING),
     ]
     if not why_proxy_untested:
         causes += proxy_causes.find(run, agent_proxy_settings)
@@ -191,6 +191,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     warnings += find_memory_warnings(status.hosts)
     warnings += proxy_causes.find_warnings(run.facts)
     warnings += silent_faults.find_warnings(cluster, run.facts)
+    warnings += merge_problems(problem for problem in silent_problems if problem.severity is Severity.WARNING)
     warnings += docker_restarts.find_warnings(run.facts, status.troubled_apps)
     if why_proxy_untested:
         fix = "set that variable or create that file, and run doctor again"

@@ -9,7 +9,13 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.inspection.probes import host_faults
-from mesosctl.inspection.probes.host_faults import DOCKER_RULES, RESTART_LOOPS, TASK_PORT_RULES, FaultProbe
+from mesosctl.inspection.probes.host_faults import (
+    DOCKER_RULES,
+    EDITED_RUNTIMES,
+    RESTART_LOOPS,
+    TASK_PORT_RULES,
+    FaultProbe,
+)
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.addresses import is_address
@@ -22,7 +28,7 @@ STALE_FILTER = "stale-filter"
 
 
 def probe_hosts(run: Run, faulty_hosts: Collection[str]) -> Iterator[Problem]:
-    """Yield the hosts' restart loops and lost packet rules.
+    """Yield the hosts' restart loops and lost packet rules, and a warning for each edited runtime.
 
     On the `faulty_hosts`, a loop of a component's main service is left out, because another cause covers it.
     """
@@ -40,7 +46,8 @@ def probe_hosts(run: Run, faulty_hosts: Collection[str]) -> Iterator[Problem]:
 
 
 def _list_probes(host: Host) -> list[FaultProbe]:
-    return [RESTART_LOOPS, TASK_PORT_RULES, DOCKER_RULES] if host.has(Role.AGENT) else [RESTART_LOOPS]
+    agent_probes = [TASK_PORT_RULES, DOCKER_RULES] if host.has(Role.AGENT) else []
+    return [RESTART_LOOPS, EDITED_RUNTIMES, *agent_probes]
 
 
 def find_stale_filters(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:

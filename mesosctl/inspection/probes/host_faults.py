@@ -1,6 +1,6 @@
-"""Finds faults that leave every service looking alive: restart loops, and packet rules that have vanished.
+"""Finds faults that leave every service looking alive: restart loops, vanished packet rules, and an edited runtime.
 
-`doctor` and `verify` both run these probes, whose shell functions are in `host_faults.sh`.
+`doctor` and `verify` run these probes, whose shell functions are in `host_faults.sh`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,8 @@ from typing import NamedTuple
 
 from mesosctl.engine.failure_causes import KEEPS_EXITING
 from mesosctl.engine.scripts import render_script
-from mesosctl.problems import Problem
+from mesosctl.facts.runtime import MARKER
+from mesosctl.problems import Problem, Severity
 from mesosctl.resources.program import STATE_DIR, without_comments
 from mesosctl.tasks.firewall import task_port_filter
 
@@ -58,6 +59,15 @@ def _describe_lost_docker_rules(host: str, chains: list[str]) -> Problem:
     return Problem("docker-rules", (host,), text, fix, title="Docker has lost its packet rules")
 
 
+def _describe_edited_runtimes(host: str, folders: list[str]) -> Problem:
+    """Return only a warning, because the change may be an urgent patch."""
+    text = f"files in {', '.join(folders)} have changed since they were installed, so a service may fail to start again"
+    markers = " and ".join(f"{folder}/{MARKER}" for folder in folders)
+    fix = f"unless that is a patch of yours, delete {markers} on the host and run `mesosctl bootstrap`"
+    return Problem("runtime-changed", (host,), text, fix, title="the runtime was changed", severity=Severity.WARNING)
+
+
+EDITED_RUNTIMES = FaultProbe("list_edited_runtimes", _describe_edited_runtimes)
 RESTART_LOOPS = FaultProbe("list_looping_units", _describe_loop)
 TASK_PORT_RULES = FaultProbe("find_lost_task_port_rules", _describe_lost_task_port_rules)
 DOCKER_RULES = FaultProbe("list_lost_docker_rules", _describe_lost_docker_rules)

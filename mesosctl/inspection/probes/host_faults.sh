@@ -89,3 +89,12 @@ list_lost_docker_rules() {
 	! lacks_rule filter FORWARD 'DOCKER|DOCKER-FORWARD' || echo FORWARD
 	if lacks_rule nat POSTROUTING 'MASQUERADE|SNAT' && ! docker_has ip-masq 'false|f|0'; then echo POSTROUTING; fi
 }
+
+# list_edited_runtimes: the builds in use whose files were changed. An incomplete one is reported from the facts. This
+# needs resources/archives.sh, so only `doctor` can call it.
+list_edited_runtimes() {
+	for _link in /opt/mesos/*; do
+		if [ ! -L "$_link" ] || [ ! -f "$_link/.mesosctl-archive" ]; then continue; fi
+		if has_edited_files "$_link/" && ! lacks_file "$_link"; then echo "$_link"; fi
+	done
+}

@@ -36,6 +36,13 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "runtime-changed",
+        meaning="Files in `/opt/mesos` have changed since they were installed. `bootstrap` keeps them, because the "
+        "change may be an urgent patch.",
+        advice="To restore them, delete `/opt/mesos/current/.mesosctl-archive` and run `mesosctl bootstrap`.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "task-port-rules",
         meaning="The nftables rules that keep an agent's task ports private are not loaded.",
         advice="Run `mesosctl bootstrap --limit HOST`.",

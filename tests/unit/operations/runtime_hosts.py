@@ -77,15 +77,15 @@ class RuntimeHosts(fake_hosts.FakeHosts):
         for line in done.stdout.replace(root, "").splitlines():
             on_line(line)
 
-    def _query(self, name, script, collector):
+    def query(self, name, script, collector):
         return run_query([script], name, lambda *arguments: self._execute(name, *arguments), collector)
 
     def _ask(self, run, stage, body):
-        return {host.name: self._query(host.name, body(host), PrintedValues) for host in run.alive}
+        return {host.name: self.query(host.name, body(host), PrintedValues) for host in run.alive}
 
     def _read_facts(self, name):
         script = 'note() { tell "$@"; }\n' + read_script("facts/runtime.sh")
-        return self._query(name, script, FactsReader).build_facts()
+        return self.query(name, script, FactsReader).build_facts()
 
     def _gather(self, cluster, host, *arguments, **options):
         real = self._read_facts(host.name)

@@ -16,7 +16,9 @@ from typing import NamedTuple
 import pytest
 
 from mesosctl.errors import ExitCode
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.doctor import unfinished_upgrade
+from mesosctl.inspection.probes.host_faults import EDITED_RUNTIMES, read_functions
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.resources.program import STATE_DIR
@@ -204,3 +206,19 @@ def test_other_sources_are_an_upgrade_even_with_the_same_version(team):
     team.hosts.source.write_text("# patched")
     team.run(OLD, "bootstrap -y --no-canary")
     assert all(runtime.kept not in ("", runtime.build) for runtime in team.read_runtimes().values())
+
+
+def test_doctor_finds_an_edited_runtime_until_its_advice_is_followed(team):
+    def find_edits():
+        script = f'{read_functions()}tell edited "$({EDITED_RUNTIMES.function})"\n'
+        return team.hosts.query("h1", script, PrintedValues).first("edited").split()
+
+    assert find_edits() == []
+    team.hosts.path("h1", f"{CURRENT}/sbin/mesos-agent").write_text("# patched")
+    assert find_edits() == [CURRENT]
+
+    marker = f"{CURRENT}/.mesosctl-archive"
+    assert f"delete {marker} " in EDITED_RUNTIMES.describe("h1", [CURRENT]).fix
+    team.hosts.path("h1", marker).unlink()
+    team.run(OLD, "bootstrap -y")
+    assert find_edits() == []
