@@ -71,6 +71,7 @@ class TestPorts:
             ({}, [9100, 31000]),
             (TWO_PORTS, [9100, 31001]),
             ({"healthChecks": [{"port": 8000}]}, [8000]),
+            ({"healthChecks": [{"protocol": "COMMAND", "command": {"value": "redis-cli -p 8000 ping"}}]}, [8000]),
             ({"portDefinitions": [{"port": 0, "protocol": "udp"}]}, [8000]),
             (BRIDGE, [3000, 9100]),
         ],
@@ -344,3 +345,14 @@ def test_a_snippet_is_neither_wrapped_nor_part_of_json(monkeypatch):
     message = "Write this:" + format_snippet(["cmd: serve --with many long options"])
     assert screen.wrap_message(message) == message
     assert remove_snippets(message) == "Write this:"
+
+
+@pytest.mark.parametrize(("earlier_path", "blames_check"), [("/", False), ("/up", True)])
+def test_a_check_that_has_passed_before_is_not_blamed_for_a_404(monkeypatch, earlier_path, blames_check):
+    earlier = {"healthChecks": [{"path": earlier_path}]}
+    monkeypatch.setattr("mesosctl.inspection.apps.causes.finder.fetch_version", lambda *_: earlier)
+    failing = diagnosis(deploying={"healthError": "404 Not Found"}, lastGood="v1")
+    apps = {"/web": state(app(task(), healthChecks=[{"path": "/"}], diagnosis=failing))}
+
+    cause = CauseFinder(SimpleNamespace(), Clock()).examine_waiting_apps(apps)["/web"]
+    assert (bool(cause.changes), "repair the app" in cause.advice) == (blames_check, not blames_check)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.specs import is_pod
+from mesosctl.clients.specs import fetch_version, is_pod
 from mesosctl.clients.state import AppState, Instance, TaskFailure
 from mesosctl.definitions.job_from_app import format_as_job
 from mesosctl.errors import MesosctlError
@@ -45,6 +45,8 @@ class CauseFinder:
         """When the listeners of each app were last looked up, by the app's id."""
         self._port_causes: dict[str, Cause | None] = {}
         """The result of each app's last lookup."""
+        self._good_specs: dict[tuple[str, str], Spec] = {}
+        """The definitions that have worked, by app id and version."""
 
     def examine_waiting_apps(self, apps: Mapping[str, AppState]) -> dict[str, Cause]:
         """Return the known causes for these apps, which hold up the release. Call this at each poll."""
@@ -65,7 +67,7 @@ class CauseFinder:
             self._port_causes[next_id] = self._examine_listeners(apps[next_id], instance, may_guess=may_guess)
             self._looked_up_at[next_id] = self._clock()
 
-        causes = {id: _examine_health_error(apps[id]) or self._port_causes.get(id) for id in suspects}
+        causes = {id: self._examine_health_error(apps[id]) or self._port_causes.get(id) for id in suspects}
         return {id: cause for id, cause in causes.items() if cause}
 
     def examine_failed_app(self, app: AppState, output: LogExcerpt) -> Cause | None:
@@ -75,7 +77,7 @@ class CauseFinder:
         if failure and (cause := _examine_task_failure(app.spec, failure, lines)):
             return cause
 
-        cause = _examine_normal_exit(app) or explain_cpu_shortage(app) or _examine_health_error(app)
+        cause = _examine_normal_exit(app) or explain_cpu_shortage(app) or self._examine_health_error(app)
         cause = cause or self._port_causes.get(app.id)
         # A `$` in a variable is weak evidence, so it comes last. It cannot explain a program that has never started.
         if not cause and failure and not failure.message.startswith("Failed to launch"):
@@ -86,6 +88,23 @@ class CauseFinder:
         """Return the cause for an app whose release has succeeded although one of its ports is closed."""
         running = _list_new_instances(app)
         return self._examine_listeners(app, running[0], may_guess=False) if running else None
+
+    def _examine_health_error(self, app: AppState) -> Cause | None:
+        error = _get_health_error(app)
+        cause = explain_health_error(app.spec, error)
+        if not (cause and app.diagnosis):
+            return cause
+
+        deploying = app.diagnosis.deploying
+        previous = deploying.previous_version if deploying and deploying.old_healthy else None
+        if not (version := app.diagnosis.last_good or previous):
+            return cause
+        try:
+            if (app.id, version) not in self._good_specs:
+                self._good_specs[app.id, version] = fetch_version(self._marathon, app.spec, version)
+        except MesosctlError:
+            return None
+        return explain_health_error(app.spec, error, self._good_specs[app.id, version])
 
     def _examine_listeners(self, app: AppState, instance: Instance, *, may_guess: bool) -> Cause | None:
         listeners = None
@@ -137,10 +156,6 @@ def _get_health_error(app: AppState) -> str:
         return ""
     deploying, unhealthy = app.diagnosis.deploying, app.diagnosis.unhealthy
     return (deploying.health_error if deploying else "") or (unhealthy.error if unhealthy else "")
-
-
-def _examine_health_error(app: AppState) -> Cause | None:
-    return explain_health_error(app.spec, _get_health_error(app))
 
 
 def _examine_normal_exit(app: AppState) -> Cause | None:

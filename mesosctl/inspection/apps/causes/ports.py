@@ -66,6 +66,10 @@ def explain_listeners(spec: Spec, instance: Instance, listeners: Sequence[TaskLi
     expected = expected or [port for port in given if port.number in listening][:1] or given[:1]
     # A health check with a fixed `port` shows that the author knows that the program listens there.
     known = {port.number for port in given} | {check.get("port") for check in checks}
+    # So does a check's command that has the port, unless another check or a port mapping needs the given one.
+    if not (_get_port_mappings(spec) or _select_checked_ports(spec, given)):
+        commands = " ".join((check.get("command") or {}).get("value", "") for check in checks)
+        known.update(port for port in listening if _find_number(port, commands))
     others = [listener for listener in listeners if listener.port not in known]
 
     for port in expected:
