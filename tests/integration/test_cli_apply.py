@@ -293,6 +293,7 @@ def test_a_secret_is_rolled_back_only_if_it_alone_has_failed(tmp_path: Path) -> 
         told = typed("app apply - --patience 1", json.dumps(web | {"constraints": NOWHERE}), ExitCode.FAILED)
         assert "the secret store/pw keeps its new value" in told
         assert "/store/web (old value)" in typed("secret list")
+        assert "if that value is wrong, run: mesosctl secret rollback store/pw" in typed("app show /store/web")
 
         assert "the secret store/pw is rolled back" in typed("app restart /store/web", code=ExitCode.FAILED)
         assert "(rolled back)" in typed("secret list")

@@ -408,6 +408,14 @@ def test_a_deployment_names_the_dependency_that_it_waits_for() -> None:
     assert (deploying.waits_for, deploying.reason) == ("other-apps", "waiting for /a")
 
 
+def test_a_deployment_says_why_an_app_waits_for_one_that_it_does_not_need() -> None:
+    world = World()
+    world.put(APP, APP | {"id": "b", "instances": 0}, APP | {"id": "c", "dependencies": ["/b"]})
+    deploying = world.marathon.diagnose_all()[2].deploying
+    assert deploying
+    assert deploying.reason == "waiting for /a, because a deployment finishes one level of dependencies at a time"
+
+
 @api_test
 async def test_the_metrics_name_each_troubled_app_and_its_cause(api: Api) -> None:
     await api("POST", "/v2/apps", APP | {"mem": 10**6})

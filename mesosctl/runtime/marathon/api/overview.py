@@ -26,7 +26,15 @@ from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings
 from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes
-from mesosctl.shared.marathon_model import Pod, RunSpec, ValidationError, Violation, make_absolute, secret_sources
+from mesosctl.shared.marathon_model import (
+    Pod,
+    RunSpec,
+    ValidationError,
+    Violation,
+    make_absolute,
+    parse_version,
+    secret_sources,
+)
 from mesosctl.shared.marathon_model.answers import ports
 from mesosctl.shared.marathon_model.answers.status import AppOverview, AppWarning, InstanceVolume, WarningCode
 from mesosctl.shared.marathon_model.ingress import pod_problems
@@ -152,10 +160,15 @@ def _warn_of_old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarni
         if instance.task and not marathon.is_leaving(instance):
             instance_counts.update(marathon.secrets.list_outdated_names(instance.app, instance.task.staged_at))
 
+    release = marathon.diagnose(spec).release if instance_counts else None
     for name, count in sorted(instance_counts.items()):
         subject = "1 instance still runs" if count == 1 else f"{count} instances still run"
         message = f"{subject} with the old value of the secret {name}"
-        yield AppWarning(code=WarningCode.OLD_SECRET, message=message, fix="restart it to use the new value")
+        secret, fix = marathon.secrets.sealed[name], "restart it to use the new value"
+        if release and release.failed_app == spec.id and secret.changed <= parse_version(release.version):
+            message += ", and a release with the new value has failed"
+            fix = f"if that value is wrong, run: mesosctl secret rollback {name}; otherwise {fix}"
+        yield AppWarning(code=WarningCode.OLD_SECRET, message=message, fix=fix)
 
 
 def _warn_of_rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:

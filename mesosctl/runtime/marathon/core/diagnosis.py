@@ -243,7 +243,10 @@ class Diagnoser:
         pending = [instance for instance in new if not self._ready(instance)]
 
         if turn.waits_for:
-            wait = _DeploymentWait(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
+            reason = f"waiting for {_join_names(sorted(turn.waits_for))}"
+            if isinstance(app, Pod) or turn.waits_for[0] not in app.dependencies:
+                reason += ", because a deployment finishes one level of dependencies at a time"
+            wait = _DeploymentWait(WaitsFor.OTHER_APPS, reason)
         # Crashes of old instances do not hold up the deployment.
         elif failing and failing.details.current:
             wait = _DeploymentWait(WaitsFor.CRASHES, failing.cause.message)
