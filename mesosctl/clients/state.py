@@ -19,7 +19,13 @@ from typing import TYPE_CHECKING
 
 from mesosctl.clients.answers import AppOrPod, DeclinedOffers, DeploymentAnswer, QueueAnswer, Spec
 from mesosctl.errors import UsageError
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, ReleaseStatus
+from mesosctl.shared.marathon_model.answers.diagnosis import (
+    Diagnosis,
+    ReleaseState,
+    ReleaseStatus,
+    Symptom,
+    SymptomKind,
+)
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.status import (
     AppAnswer,
@@ -266,6 +272,12 @@ class AppState:
     def release(self) -> ReleaseStatus | None:
         """The app's latest release, if the leading Marathon keeps a record of it."""
         return self.diagnosis.release if self.diagnosis else None
+
+    @property
+    def crash_symptom(self) -> Symptom | None:
+        """The crashes of the app's present configuration, if Marathon reports any."""
+        symptoms = self.diagnosis.symptoms if self.diagnosis else None
+        return next((symptom for symptom in symptoms or () if symptom.kind == SymptomKind.CRASHES), None)
 
     @property
     def is_release_undone(self) -> bool:

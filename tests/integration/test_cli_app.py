@@ -159,6 +159,7 @@ def test_shows_why_an_app_is_waiting(cli: Cli) -> None:
     assert cli("list").splitlines()[1].split()[:2] == ["/stuck", "waiting"]
 
     told = cli("scale", "stuck", "2", code=ExitCode.REFUSED)
+    assert "(it changes /stuck)" in told
     assert deployment["id"] in told
     assert "--force" in told
     assert "deployment" in cli("scale", "stuck", "2", "--force", "--no-wait")
@@ -180,13 +181,41 @@ def test_update_rolls_back_on_request_and_wait_never_does(cli: Cli) -> None:
     crash = ("update", "worker", "cmd=exit 3", "--stable", "60")
     assert "/worker is rolled back: 1 of 1 running" in cli(*crash, "--rollback", code=ExitCode.FAILED)
 
-    cli(*crash, "--no-wait")
-    told = cli("wait", "worker", "-o", "json", code=ExitCode.FAILED)
-    document, _ = json.JSONDecoder().raw_decode(told)
+    assert "--rollback has no effect" in cli(*crash, "--no-wait", "--rollback")
     (deployment,) = cli.get("/v2/deployments")
+    told = cli("wait", "worker", deployment["id"], "-o", "json", code=ExitCode.FAILED)
+    document, _ = json.JSONDecoder().raw_decode(told)
     assert document["apps"][0]["deployment"] == deployment["id"]
     assert document["apps"][0]["failure"].startswith("keeps failing")
     assert task["id"] in [each["id"] for each in cli.get("/v2/apps/worker/tasks")["tasks"]]
+
+    told = cli("kill", "worker", task["id"], code=ExitCode.FAILED)
+    assert "the replacement will run the new version, which does not work" in told
+    assert "/worker keeps failing" in told
+
+
+def test_a_rollback_warns_if_the_restored_version_has_crashed(cli: Cli) -> None:
+    marker = cli.folder / "has-crashed"
+    crashes_once = f"mkdir {marker} && exit 7; sleep 1000"
+    cli("run", "-", "--stable", "1", given=sleeper("shaky", cmd=crashes_once, backoffSeconds=0))
+    told = cli("update", "shaky", "cmd=exit 3", "--stable", "60", "--rollback", code=ExitCode.FAILED)
+    assert "exit status 7" in told.partition("warning: that version has failed too")[2]
+
+
+def test_scaling_follows_the_rollback_of_the_release_that_it_has_joined(cli: Cli) -> None:
+    cli("run", "-", "--stable", "0", given=sleeper("joined", backoffSeconds=0))
+    may_crash = cli.folder / "joined-may-crash"
+    change = {"cmd": f"until [ -e {may_crash} ]; do sleep 0.1; done; exit 3"}
+    cli.marathon.request("PUT", "/v2/apps/joined?stableSeconds=100&rollback=true", change, **LOGIN)
+
+    with cli.start("scale", "joined", "2", "--force", stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as scaling:
+        assert scaling.stdout
+        assert any("1 old" in line for line in scaling.stdout)
+        may_crash.touch()
+        told = scaling.communicate(timeout=WAIT_SECONDS)[0]
+    assert scaling.returncode == ExitCode.OK, told
+    assert "rolled back: /joined keeps failing" in told
+    assert "/joined is deployed: 2 of 2 running" in told
 
 
 def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None:
@@ -197,7 +226,8 @@ def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None
 
     told = cli("apply", "-", given=good | {"cmd": "echo no config >&2; exit 3"}, code=ExitCode.FAILED)
     assert "  | no config\n" in told
-    assert told.endswith("exit status 3\n  /shop is rolled back: 1 of 1 running, 1 healthy\n")
+    restored = f"/shop runs version {task['version']} again"
+    assert told.endswith(f"exit status 3\n  /shop is rolled back: 1 of 1 running, 1 healthy\n  {restored}\n")
     assert [each["id"] for each in cli.get("/v2/apps/shop/tasks")["tasks"]] == [task["id"]]
     assert " crashed | no config\n" in cli("logs", "shop")
     assert cli("apply", "-", given=good).startswith("/shop is unchanged\n")

@@ -15,6 +15,7 @@ import click
 
 from mesosctl.cli.common import dry_run_option, mark_default_timeout, quiet_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
+from mesosctl.cli.screen import echo
 from mesosctl.operations.apps.tracking import WaitOptions
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -62,6 +63,11 @@ _wait_option = click.option(
 )
 
 
+def _warn_of_ignored_rollback() -> None:
+    if click.get_current_context().get_parameter_source("rollback") is not click.core.ParameterSource.DEFAULT:
+        echo("warning: --rollback has no effect with --no-wait, so a failed release will stay in place", err=True)
+
+
 def waiting_options(function: Function) -> Function:
     """Add --timeout, --quiet and the options that select a Marathon.
 
@@ -73,6 +79,8 @@ def waiting_options(function: Function) -> Function:
     def inject(*args: Any, **kwargs: Any) -> Any:
         # A cancelled pipeline should learn what becomes of its deployment.
         treat_termination_as_interrupt()
+        if kwargs.get("rollback") and not kwargs["wait"]:
+            _warn_of_ignored_rollback()
         wait_values = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
         return function(*args, options=WaitOptions(**wait_values), **kwargs)
 

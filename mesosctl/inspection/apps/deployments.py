@@ -10,13 +10,14 @@ from collections.abc import Collection, Iterable
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
-from mesosctl.clients.errors import Locked
+from mesosctl.clients.errors import LOCKED_FIX, Locked
 from mesosctl.clients.marathon import Deployment, MarathonClient, absolute
 from mesosctl.clients.state import AppState
 from mesosctl.errors import RefusedError
 from mesosctl.inspection.apps.waiting import fetch_app_states
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.support.frozen import frozen
+from mesosctl.support.text import list_some
 
 
 @frozen(kw_only=True)
@@ -72,15 +73,18 @@ def describe_setback(app: AppState) -> str:
     return ""
 
 
-def explain_lock_by_drain(marathon: MarathonClient, ids: Collection[str]) -> Locked | None:
-    """Return the refusal of a change if one of the blocking deployments, `ids`, belongs to a drain."""
-    for deployment in marathon.deployments():
-        if deployment.id in ids and deployment.is_move:
+def explain_lock(marathon: MarathonClient, ids: Collection[str]) -> Locked | None:
+    """Return the refusal of a change that the deployments `ids` block, or None if they have ended."""
+    blocking = [deployment for deployment in marathon.deployments() if deployment.id in ids]
+    for deployment in blocking:
+        if deployment.is_move:
             return Locked(
                 f"a drain is moving {', '.join(deployment.affected)}, with the deployment {deployment.id}",
                 fix="let the drain finish, or cancel it with `mesosctl undrain HOST`; `mesosctl nodes` shows the host",
             )
-    return None
+
+    listed = ", ".join(f"{lock.id} (it changes {list_some(lock.affected, 'apps')})" for lock in blocking)
+    return Locked(f"an earlier deployment is still in progress: {listed}", fix=LOCKED_FIX) if blocking else None
 
 
 def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:

@@ -9,6 +9,7 @@ version that a rollback should return to.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import pairwise, zip_longest
 from typing import Any
 
@@ -74,6 +75,24 @@ def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppHi
             raise
     newest_first = events[::-1]
     return AppHistory(id=id, versions=versions, events=tuple(newest_first[:limit]))
+
+
+def find_last_crash(marathon: MarathonClient, spec: Spec, version: str) -> EventAnswer | None:
+    """Return the latest recorded crash of the configuration that the app or pod `spec` had in `version`."""
+    events = (event.answer for event in marathon.history(spec["id"]))
+    crashes = {event.version: event for event in events if event.version and event.kind in ("crashed", "unhealthy")}
+
+    # Scaling and rollbacks make further versions of the same configuration.
+    configuration = spec.get("versionInfo", {}).get("lastConfigChangeAt")
+    for name in sorted(crashes, key=lambda name: crashes[name].time, reverse=True):
+        if name == version:
+            return crashes[name]
+        if configuration and name >= configuration:
+            with suppress(NotFound):
+                info = specs.fetch_version(marathon, spec, name).get("versionInfo", {})
+                if info.get("lastConfigChangeAt") == configuration:
+                    return crashes[name]
+    return None
 
 
 class VersionHistory:
@@ -213,6 +232,13 @@ class VersionHistory:
                 fix=f"scalings, restarts and releases that failed do not count; see: mesosctl app history {self.id}",
             )
         return candidates[0]
+
+    def was_undone(self, version: str) -> bool:
+        """Return whether the app has gone back from `version` to the definition that it had just before."""
+        for name in self.names:
+            if name < version and not self.have_same_definition(name, version):
+                return _is_same_except_instances(self._present, self.fetch_definition(name))
+        return False
 
     def _iterate_finished_versions(self) -> Iterator[tuple[str, Spec]]:
         """Yield the name and definition of each version whose deployment was not cancelled, the newest first.

@@ -19,6 +19,8 @@ from mesosctl.transport import TransportError
 
 _UNKNOWN_PORT = AppPort(index=0, state=PortState.PENDING)
 """A placeholder for ports whose state Marathon has not reported yet."""
+_CRASH_WATCH_SECONDS = 30.0
+"""The longest time for which a new instance of a crashing app must run before it counts as started."""
 
 
 class RequiredPorts:
@@ -84,15 +86,28 @@ class NewInstancePorts:
     def __init__(self, marathon: MarathonClient, before: AppState) -> None:
         self._marathon = marathon
         self._earlier_tasks = {instance.task for instance in before.instances}
+        self._earlier_count = before.desired_instances
+        self._earlier_crash_time = before.crash_symptom.at if before.crash_symptom else ""
         self._awaited: list[AppPort] = []
+        self.crashes: list[Symptom] = []
+        """The app's crashes, if they have continued since the change, and Marathon will not roll the app back."""
         self.standbys: list[Symptom] = []
         """The closed ports on which another instance listens. They get their time to open, but are no failure."""
         self.closed: list[Symptom] = []
         """The other closed ports."""
 
     def update(self, app: AppState, *, is_last_poll: bool) -> None:
-        """Ask Marathon about the app's new instances. At the last poll, only a port in `closed` is still awaited."""
-        self._awaited, self.standbys, self.closed = [], [], []
+        """Ask Marathon about the app's new instances. At the last poll, only `closed` and `crashes` still count."""
+        self._awaited, self.standbys, self.closed, self.crashes = [], [], [], []
+
+        # A program may open its port just before each crash. Scaling down is a success even then.
+        if (crashes := app.crash_symptom) and app.desired_instances >= self._earlier_count:
+            if crashes.at > self._earlier_crash_time and not (app.release and app.release.may_roll_back):
+                self.crashes.append(crashes)
+            is_young = any(instance.uptime < _CRASH_WATCH_SECONDS for instance in app.instances)
+            if is_young and (self.crashes or not is_last_poll):
+                self._awaited.append(_UNKNOWN_PORT)
+
         try:
             instances = self._marathon.availability(app.id) or ()
         except (TransportError, Unavailable):

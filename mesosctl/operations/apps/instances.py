@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
@@ -48,7 +49,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
             changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),),
             instance=instance,
             app=app,
-            warnings=_warn_of_kill(stored.spec, instance),
+            warnings=(*_warn_of_kill(stored.spec, instance), *_warn_of_failing_version(connection, app, instance)),
         )
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -61,6 +62,14 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
         # The kill starts no deployment, hence None. Wait until the app is ready without the killed tasks.
         tracker.follow([change.id], None, title, Reached.READY, killed_tasks=instance.tasks, before=plan.app)
         return tracker.conclude()
+
+
+def _warn_of_failing_version(connection: ClusterConnection, app: AppState, instance: Instance) -> tuple[str, ...]:
+    """Return a warning if an old instance would be replaced by a version that does not work so far."""
+    if not (instance.outdated and app.diagnosis and app.diagnosis.symptoms):
+        return ()
+    problem = f"the replacement will run the new version, which does not work ({app.diagnosis.symptoms[0].reason})"
+    return (f"{app.id}: {problem}; to return to the old one, run: {connection.format_command(f'rollback {app.id}')}",)
 
 
 def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
@@ -85,9 +94,8 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> AppsPlan:
-        changes = tuple(
-            SpecChange(id=find_app_or_pod(connection, name).id, kind=ChangeKind.NONE) for name in self.names
-        )
+        ids = dict.fromkeys(id for name in self.names for id in _resolve_ids(connection, name))
+        changes = tuple(SpecChange(id=id, kind=ChangeKind.NONE) for id in ids)
         return AppsPlan(pending=False, changes=changes)
 
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -116,6 +124,17 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             if setback := deployments.describe_setback(app):
                 emit(Advice(text=f"warning: {id}: {setback}"))
         return tracker.conclude()
+
+
+def _resolve_ids(connection: ClusterConnection, name: str) -> list[str]:
+    """Return the id of the app or pod `name`. For the id of a deployment, return those of its apps and pods."""
+    try:
+        return [find_app_or_pod(connection, name).id]
+    except NotFound:
+        deployment = next((running for running in connection.marathon.deployments() if running.id == name), None)
+        if deployment and (apps := fetch_app_states(connection.marathon, deployment.affected)):
+            return list(apps)
+        raise
 
 
 def _find_deployments(marathon: MarathonClient, ids: Sequence[str], emit: EmitAppEvent) -> list[Deployment]:

@@ -140,7 +140,7 @@ def add_verdict(
     refusal = plan.refusal or admission.make_refusal_error(verdict, accepted, sources, command=command)
     if isinstance(refusal, Locked):
         blocking = {id for finding in verdict.refusals for id in finding.deployments}
-        refusal = deployments.explain_lock_by_drain(connection.marathon, blocking) or refusal
+        refusal = deployments.explain_lock(connection.marathon, blocking) or refusal
 
     return replace(
         plan,

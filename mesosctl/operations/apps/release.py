@@ -9,7 +9,7 @@ happens if the command is killed.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
@@ -19,6 +19,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import list_unfinished_releases
+from mesosctl.inspection.apps.history import find_last_crash
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_volumes_kept_by_rollback
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
@@ -267,6 +268,8 @@ class AppsRelease:
             if report.state and report.state.desired_instances
         }
         lines = [f"{id} {self._describe_result(id)}{summaries.get(id, '')}" for id in sorted(requests.results)]
+        for report in reports:
+            lines += describe_restored_version(self._connection, report.state)
         return make_rolled_back_error(cause, [*(secret.text for secret in kept_secrets), *lines, *kept_volumes])
 
     def _describe_kept_volumes(self) -> list[str]:
@@ -371,7 +374,25 @@ def follow_automatic_rollback(tracker: DeploymentTracker, cause: DeploymentError
         return make_failed_rollback_error(tracker.connection, cause, error, ())
 
     tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.make_rollback_reports()))
-    return make_rolled_back_error(cause, [f"{id} is rolled back: {tracker.last.apps[id].summary}" for id in ids])
+    lines = []
+    for id, app in tracker.last.apps.items():
+        lines += [f"{id} is rolled back: {app.summary}", *describe_restored_version(tracker.connection, app)]
+    return make_rolled_back_error(cause, lines)
+
+
+def describe_restored_version(connection: ClusterConnection, app: AppState | None) -> list[str]:
+    """Return lines that say which version Marathon has restored, and whether that version has crashed too."""
+    if not (app and app.release and app.is_release_undone and app.desired_instances):
+        return []
+
+    version = app.release.rollback_version
+    lines = [f"{app.id} runs version {version} again"]
+    # The result of the rollback must be reported even if the history cannot be read.
+    with suppress(MesosctlError):
+        if crash := find_last_crash(connection.marathon, app.spec, version):
+            lines.append(f"warning: that version has failed too, last at {crash.time}: {crash.message}")
+            lines.append(f"if an earlier version was better, run: {connection.format_command(f'rollback {app.id}')}")
+    return lines
 
 
 def make_rolled_back_error(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:

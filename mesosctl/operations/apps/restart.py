@@ -32,7 +32,11 @@ from mesosctl.operations.apps.events import (
     RollbackResult,
 )
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict
-from mesosctl.operations.apps.release import make_failed_rollback_error, make_rolled_back_error
+from mesosctl.operations.apps.release import (
+    describe_restored_version,
+    make_failed_rollback_error,
+    make_rolled_back_error,
+)
 from mesosctl.operations.apps.release_requests import retry_while_unavailable
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback, SecretUndo
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
@@ -149,7 +153,8 @@ def _roll_back_restart(
     else:
         tracker.emit(RollbackEnded(is_complete=False))
         result = f"{change.id} cannot be rolled back: its previous instances have already been replaced"
-    return make_rolled_back_error(cause, [*(secret.text for secret in secrets), result])
+    restored = describe_restored_version(connection, tracker.last.apps.get(change.id))
+    return make_rolled_back_error(cause, [*(secret.text for secret in secrets), result, *restored])
 
 
 def _has_new_instance_run(app: AppState | None, cause: DeploymentError) -> bool:

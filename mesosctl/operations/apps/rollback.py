@@ -92,6 +92,8 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         warnings = kept_volume_warnings
         if version in history.failed:
             warnings = ("that version has had failures; see its history", *warnings)
+        if not self.to and version != history.last_good and history.was_undone(version):
+            warnings = ("this undoes an earlier rollback; to go further back instead, pass --to VERSION", *warnings)
         plan = AppRollbackPlan(
             changes=(change,),
             version=version,

@@ -39,7 +39,6 @@ from mesosctl.operations.apps.events import (
     WatchBegan,
     WatchEnded,
 )
-from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck, find_release_failure
 from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.answers.verdict import Finding
@@ -299,9 +298,9 @@ class DeploymentTracker:
                 if not snapshot.undone:
                     self.before_rollback.update(snapshot.apps)
                     self.emit(snapshot)
-                self._check_new_ports(snapshot)
                 if explains_crashes:
                     explained.update(self._emit_crash_output(skipped=explained))
+                self._check_new_ports(snapshot)
                 waits = describe_waits(snapshot, goal, failure_detector.check(snapshot) if failure_detector else {})
                 self.emit(StillWaiting(waits=waits, hints=self._make_hints(waits) if finds_causes else {}))
             succeeded = True
@@ -312,11 +311,14 @@ class DeploymentTracker:
             self.emit(WatchEnded(succeeded=succeeded, is_interrupted=is_interrupted))
 
     def _check_new_ports(self, snapshot: Snapshot) -> None:
-        """Raise DeploymentError if an instance that scaling or a kill has started does not open its port."""
+        """Raise DeploymentError if an instance that scaling or a kill has started crashes, or does not listen."""
         if not self._new_ports or snapshot.outage:
             return
         for id, app in snapshot.apps.items():
             self._new_ports.update(app, is_last_poll=snapshot.seconds_left <= 0)
+            if failure := find_release_failure(self._new_ports.crashes):
+                fix = f"if its latest version is at fault, run: {self.connection.format_command(f'rollback {id}')}"
+                raise DeploymentError(f"{id} {failure.message}", fix=fix)
             if failure := find_release_failure(self._new_ports.closed):
                 fix = f"it keeps running, and may only be slow; see: {self.connection.format_command(f'logs {id}')}"
                 raise DeploymentError(f"a new instance of {id} does not listen: {failure.symptom.reason}", fix=fix)
@@ -330,9 +332,11 @@ class DeploymentTracker:
             if cause.is_guess:
                 hints[id] = str(cause)
                 continue
-            how = "You need not wait for the release to fail. Apply the corrected file with --force"
+            how = "If that holds up the release, you need not wait. Apply the corrected file with --force"
             command = self._format_update_command(id, cause)
             hints[id] = f"{cause}\n  {how}, or run:{command}" if command else f"{cause}\n  {how}."
+            if not command and held_up[id].outdated:
+                hints[id] += f" To keep the old version, run: {self.connection.format_command(f'cancel {id}')}"
         return hints
 
     def _format_update_command(self, id: str, cause: Cause) -> str:
@@ -420,11 +424,7 @@ class DeploymentTracker:
 
     def describe_automatic_rollback(self) -> str:
         """Return a sentence with the apps that Marathon will roll back without this command, or "" if there is none."""
-        ids = [
-            id
-            for id, release in self.last.releases.items()
-            if release.state == ReleaseState.DEPLOYING and release.rolls_back and release.rollback_version
-        ]
+        ids = [id for id, release in self.last.releases.items() if release.may_roll_back]
         return f"If the release fails, Marathon will roll back {', '.join(ids)}." if ids else ""
 
     def list_automatic_rollbacks(self) -> list[Deployment]:

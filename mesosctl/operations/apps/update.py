@@ -15,13 +15,14 @@ from mesosctl.definitions.edit import collect_changed_fields, is_assignment, mer
 from mesosctl.definitions.variables import Variables
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.deployments import describe_setback
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, fetch_app_states
 from mesosctl.operations.apps.admission import list_data_risks, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.default_network import add_default_network
-from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.events import Advice, AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.release import AppsRelease
 from mesosctl.operations.apps.release_plan import ReleasePlan
@@ -185,5 +186,14 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             connection.marathon, change.before, change.after, force=self.force, check=StartupCheck()
         )
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED
-        tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached, before=before)
+        try:
+            tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached, before=before)
+        except DeploymentReplaced:
+            app = tracker.last.apps.get(change.id)
+            keeps_count = app is not None and app.is_release_undone and app.desired_instances == self.instances
+            if not (app and keeps_count and (setback := describe_setback(app))):
+                raise
+            # The rollback of a failed release keeps the new count, so it completes the scaling.
+            emit(Advice(text=f"warning: {change.id}: {setback}"))
+            tracker.follow([change.id], None, f"roll back {change.id}", reached, before=app)
         return tracker.conclude()

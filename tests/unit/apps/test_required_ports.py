@@ -9,7 +9,7 @@ import pytest
 from mesosctl.inspection.apps.required_ports import NewInstancePorts, RequiredPorts
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
 from mesosctl.shared.marathon_model.answers.ports import AppPort, InstanceAvailability
-from tests.unit.apps.answers import state, task
+from tests.unit.apps.answers import BEGUN, LATER, diagnosis, state, task
 
 OPEN, CLOSED = {"state": "open"}, {"state": "closed"}
 CASES = {
@@ -64,3 +64,23 @@ def test_scaling_waits_for_new_instances_but_a_standby_is_no_failure(
 
     ports.update(app, is_last_poll=is_last_poll)
     assert (len(ports.list_awaited_ports(app)), len(ports.closed), len(ports.standbys)) == awaited_closed_and_standbys
+
+
+@pytest.mark.parametrize(
+    ("instances", "crashed_at", "awaited_and_crashes"),
+    [
+        pytest.param(2, BEGUN, (1, 0), id="it may have recovered"),
+        pytest.param(2, LATER, (1, 1), id="it crashes again"),
+        pytest.param(1, LATER, (0, 0), id="scaling down"),
+    ],
+)
+def test_an_open_port_is_not_enough_for_a_crashing_app(instances, crashed_at, awaited_and_crashes):
+    def make_state(count, at):
+        crashing = diagnosis(symptoms=[{"kind": "crashes", "reason": "it crashed", "crashes": 8, "at": at}])
+        young = task() | {"startedAt": "2999-01-01T00:00:00.000Z"}
+        return state({"id": "/web", "instances": count, "tasks": [young], "diagnosis": crashing})
+
+    ports = NewInstancePorts(SimpleNamespace(availability=lambda id: []), before=make_state(2, BEGUN))
+    app = make_state(instances, crashed_at)
+    ports.update(app, is_last_poll=False)
+    assert (len(ports.list_awaited_ports(app)), len(ports.crashes)) == awaited_and_crashes

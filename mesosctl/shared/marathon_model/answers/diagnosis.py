@@ -250,6 +250,11 @@ class ReleaseStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     note: str = ""
     """Why Marathon did not roll the app back, although it was asked to."""
 
+    @property
+    def may_roll_back(self) -> bool:
+        """Whether Marathon would roll the app back if the release failed now."""
+        return self.state == ReleaseState.DEPLOYING and self.rolls_back and bool(self.rollback_version)
+
 
 class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """An unreachable task that no longer counts towards its app's instances, although it may still be running."""
