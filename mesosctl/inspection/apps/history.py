@@ -215,7 +215,7 @@ class VersionHistory:
             if _is_same_except_instances(self._present, definition):
                 # This version equals the present version, like the older B in the example. So the candidates (C) were
                 # undone. They are still the result if they did not fail.
-                if candidates and not self.failed.intersection(candidates):
+                if candidates and not (self.failed.intersection(candidates) or self._has_failed_since(candidates[0])):
                     break
                 # Either there are no candidates yet, or they failed and were undone. Look further back.
                 candidates = []
@@ -232,6 +232,11 @@ class VersionHistory:
                 fix=f"scalings, restarts and releases that failed do not count; see: mesosctl app history {self.id}",
             )
         return candidates[0]
+
+    def _has_failed_since(self, version: str) -> bool:
+        """Return whether the definition of `version` has failed, even if only in a scaling that never finished."""
+        failed = (name for name in self.names if name >= version and name in self.failed)
+        return any(self.have_same_definition(name, version) for name in failed)
 
     def was_undone(self, version: str) -> bool:
         """Return whether the app has gone back from `version` to the definition that it had just before."""

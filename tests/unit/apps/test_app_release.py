@@ -329,6 +329,10 @@ class TestRollback:
         with pytest.raises(MesosctlError, match="no previous version"):
             history(self.B, self.C, self.B, crashed=(1,)).choose_rollback_version()
 
+    def test_a_version_that_was_applied_while_suspended_and_never_started_is_skipped(self) -> None:
+        past = history(self.A, self.B, self.C | {"instances": 0}, self.C, self.B, crashed=(3,), cancelled=(3,))
+        assert past.choose_rollback_version() == "0"
+
     def test_a_second_rollback_is_recognized(self) -> None:
         assert history(self.A, self.B, self.C, self.C | {"instances": 4}, self.B).was_undone("3")
         assert not history(self.A, self.B, self.C).was_undone("1")
