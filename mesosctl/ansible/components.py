@@ -185,7 +185,7 @@ class HostComponents:
             request = replace(request, part=replace(request.part, start=self._may_start_agent(admission, host, facts)))
 
         # The survey has predicted which conflicting packages the package manager will remove. Permit those removals.
-        applied = self._apply_resources(
+        applied = self.apply_resources(
             request, cluster, facts, package_removals.allow_predicted_removals(resources, facts)
         )
         self._remember_updated_master(request, admission, host, facts)
@@ -208,7 +208,7 @@ class HostComponents:
 
         names = request.components or list_removal_modules(former_member)
         resources = _collect_resources(names, cluster, former_member.name, facts)
-        return self._apply_resources(request, cluster, facts, resources)
+        return self.apply_resources(request, cluster, facts, resources)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> AppliedComponents:
         """Run the safety checks for a host that is not a member, and then apply the requested components to the host.
@@ -233,7 +233,7 @@ class HostComponents:
             if self.gate.memory.once(f"trial of the proxy{reason}", lambda: self._test_proxy(survey)):
                 facts = allow_disabling(facts)
 
-        return self._apply_resources(
+        return self.apply_resources(
             request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts)
         )
 
@@ -250,7 +250,7 @@ class HostComponents:
                 run.connection(host).run(program, on_line, timeout=run.options.host_timeout)
 
             facts = run.facts[host.name]
-            applied = replace(self, name=host.name, execute=execute)._apply_resources(
+            applied = replace(self, name=host.name, execute=execute).apply_resources(
                 replace(request, part=ApplyOptions()), cluster, facts, update.step.resources(cluster, host, facts)
             )
             results.extend(replace(result, resource=f"{host.name}: {result.resource}") for result in applied.results)
@@ -384,7 +384,7 @@ class HostComponents:
         if request.mode.write and "mesos_master_service" in request.components:
             agent_logins.mark_master_updated(admission.cluster, host, facts)
 
-    def _apply_resources(
+    def apply_resources(
         self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]
     ) -> AppliedComponents:
         """Run the shell script that applies the declared resources on the host, and return the script's results.
