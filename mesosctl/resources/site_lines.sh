@@ -64,9 +64,9 @@ read_site_lines() {
 	_site_lines= _is_site_file=
 	[ -f "$2" ] && [ -s "$2" ] && find_own_lines "$2" || return 0
 
-	case $2 in
+	case ${2##*/} in
 	*mesosctl*) ;;
-	/etc/ld.so.conf.d/*) recorded "created $2" || recorded "original $2" || _is_site_file=1 ;;
+	mesos.conf) recorded "created $2" || recorded "original $2" || _is_site_file=1 ;;
 	*) grep -q 'Written by mesosctl' "$2" || _is_site_file=1 ;;
 	esac
 	[ -n "$_is_site_file" ] || _site_lines=$(select_lines site <"$2") || fail "$1" "cannot read $2 with awk"
