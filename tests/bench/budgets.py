@@ -50,12 +50,12 @@ class Cost:
 
 CLUSTER = {
     ("bootstrap", "--yes"): (
-        Cost(processes=214, sessions=1, round_trips=4, sent=126_000),
-        Cost(processes=107, sessions=1, round_trips=3, sent=116_000),
+        Cost(processes=214, sessions=1, round_trips=4, sent=136_000),
+        Cost(processes=107, sessions=1, round_trips=3, sent=126_000),
     ),
     ("plan",): (
-        Cost(processes=172, sessions=1, round_trips=2, sent=115_000),
-        Cost(processes=103, sessions=1, round_trips=2, sent=108_000),
+        Cost(processes=172, sessions=1, round_trips=2, sent=125_000),
+        Cost(processes=103, sessions=1, round_trips=2, sent=118_000),
     ),
     ("start-cluster",): (
         Cost(processes=356, sessions=1, round_trips=5, sent=97_000),
@@ -66,12 +66,12 @@ CLUSTER = {
         Cost(processes=63, sessions=1, round_trips=1, sent=11_000),
     ),
     ("doctor",): (
-        Cost(processes=471, sessions=1, round_trips=7, sent=145_000),
-        Cost(processes=184, sessions=1, round_trips=5, sent=81_000),
+        Cost(processes=517, sessions=1, round_trips=8, sent=163_000),
+        Cost(processes=227, sessions=1, round_trips=6, sent=95_000),
     ),
     ("verify",): (
-        Cost(processes=710, sessions=1, round_trips=8, sent=243_000),
-        Cost(processes=304, sessions=1, round_trips=5, sent=119_000),
+        Cost(processes=759, sessions=1, round_trips=8, sent=266_000),
+        Cost(processes=348, sessions=1, round_trips=5, sent=140_000),
     ),
 }
 """The costs of a server with all roles and of an agent, measured in a secured cluster that needs no change."""
