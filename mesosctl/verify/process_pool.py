@@ -25,7 +25,7 @@ import threading
 import traceback
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from multiprocessing.connection import Connection
 from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
@@ -37,6 +37,8 @@ Result = TypeVar("Result")
 Service = TypeVar("Service")
 
 FORK = multiprocessing.get_context("fork")
+_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+_REPEAT_SIGNAL_SECONDS = 0.5
 
 
 class _Start(NamedTuple):
@@ -121,7 +123,11 @@ class ProcessPool(Generic[Item, Result, Service]):
         for worker in self._workers:
             worker.process.terminate()
         for worker in self._workers:
-            worker.process.join()
+            worker.process.join(_REPEAT_SIGNAL_SECONDS)
+            # Python runs no handler for a signal that arrives just before a blocking call, until that call returns.
+            while worker.process.is_alive():
+                worker.process.terminate()
+                worker.process.join(_REPEAT_SIGNAL_SECONDS)
 
 
 class _Worker:
@@ -131,7 +137,7 @@ class _Worker:
         self._pipe, worker_pipe = FORK.Pipe()
         unwanted = {**private_channels, self._pipe.fileno(): os.fstat(self._pipe.fileno()).st_ino}
         self.process = FORK.Process(target=_serve_items, args=(work, worker_pipe, unwanted), daemon=True)
-        with warnings.catch_warnings():
+        with warnings.catch_warnings(), _hold_stop_signals():
             # Python warns of any other thread. Those of idle SSH connections only wait for data, and hold no lock.
             warnings.simplefilter("ignore", DeprecationWarning)
             self.process.start()
@@ -153,6 +159,19 @@ class _Worker:
         if not isinstance(result, _Returned):
             raise MesosctlError(f"the process for {item} ended with {message.exit_code}")
         return result
+
+
+@contextmanager
+def _hold_stop_signals() -> Iterator[None]:
+    """Keep the signals pending, also in a process that is forked meanwhile.
+
+    A new process inherits our handlers, and Python discards the signals that these catch right after the fork.
+    """
+    previous = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous)
 
 
 def _answer_call(service: object, call: _Call) -> _Returned | _Raised:
@@ -186,6 +205,8 @@ def _serve_items(work: Callable[[Any, Any], object], pipe: Connection, unwanted_
     """Be a worker: fork a process for each item that arrives, until the main process ends."""
     # Ctrl-C reaches the worker too. Ignore it, because the main process terminates its workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
     # A garbage collection would write to every inherited object, and so copy all of the parent's memory.
     gc.freeze()
     _release_channels(unwanted_channels)
@@ -193,10 +214,9 @@ def _serve_items(work: Callable[[Any, Any], object], pipe: Connection, unwanted_
     with suppress(EOFError, OSError):
         while isinstance(message := pipe.recv(), _Start):
             # SIGTERM is held back until its handler knows the new process.
-            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
-            pid = os.fork()
-            signal.signal(signal.SIGTERM, partial(_exit_with_child, pid) if pid else signal.SIG_DFL)
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
+            with _hold_stop_signals():
+                pid = os.fork()
+                signal.signal(signal.SIGTERM, partial(_exit_with_child, pid) if pid else signal.SIG_DFL)
             if pid == 0:
                 _work_on_item(work, message.item, pipe)
 

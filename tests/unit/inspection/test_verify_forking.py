@@ -1,8 +1,12 @@
 """The forked processes of `verify` use the main process's connections through calls, and keep none of them open."""
 
+import multiprocessing
 import os
+import signal
 import socket
 from contextlib import closing
+
+import pytest
 
 from mesosctl.verify.process_pool import ProcessPool, list_open_channels
 
@@ -39,3 +43,14 @@ def test_a_connection_that_the_main_process_closes_has_ended():
         ours.close()
         theirs.settimeout(30)
         assert theirs.recv(1) == b""
+
+
+@pytest.mark.timeout(60)
+def test_workers_end_right_after_their_start_whatever_the_main_process_does_with_sigterm():
+    others = set(multiprocessing.active_children())
+    previous = signal.signal(signal.SIGTERM, lambda *_: None)
+    try:
+        ProcessPool(lambda item, _: item, None, size=4, private_channels={}).close()
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+    assert set(multiprocessing.active_children()) <= others
