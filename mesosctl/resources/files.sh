@@ -44,7 +44,7 @@ put_file() {
 	if is_dry_run; then say "$1" pending $_why; return 1; fi
 
 	[ -z "${merge_source-}" ] || require_merged_text "$1" "$_file_path" "$(cat "$_file_path" 2>/dev/null | sha256sum)"
-	# A file that the site has written anew is the new original. Lines that stay in the file need no copy.
+	# A file that the site has rewritten is the new original. Lines that stay in the file need no copy.
 	[ -z "$_is_site_file" ] || leave_to_site "$1" "$_file_path"
 	[ -z "$_site_lines" ] || recorded "original $_file_path" || record "created $_file_path" || unwritten "$1" "$_at"
 

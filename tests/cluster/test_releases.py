@@ -11,8 +11,9 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 
@@ -119,9 +120,10 @@ def scale_through_the_api(app, replace_leader):
     assert tasks <= app.list_tasks()
 
 
-class Scenario(NamedTuple):
+@dataclass(frozen=True)
+class Scenario:
     play: Callable[..., None]
-    fields: dict[str, Any] = {}  # noqa: RUF012
+    fields: dict[str, Any] = field(default_factory=dict)
     first_mode: str = "ok"
     has_outage: bool = False
     """Whether requests must fail, because the app's only instance stops before its successor can use the volume."""

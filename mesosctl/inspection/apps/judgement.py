@@ -70,7 +70,7 @@ class FailureDetector:
     With `only_crashes`, no other symptom fails the release, however long it lasts.
 
     `is_resumed` says that an earlier command sent the release. The user may have repaired the app since, so a failure
-    that Marathon has left in place is judged anew.
+    that Marathon has left in place is judged again.
     """
 
     def __init__(

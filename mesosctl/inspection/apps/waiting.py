@@ -341,7 +341,7 @@ class _Poller:
 
         awaited_ids = {deployment.id for deployment in self._deployments}
         releases = {id: app.release for id, app in apps.items() if app.release and app.release.id in awaited_ids}
-        # Scaling gives an app a new version and a new deployment, but its release goes on.
+        # Scaling gives an app a new version and a new deployment, but its release continues.
         for id, app in apps.items():
             if app.release and app.release.id in self._followed_releases:
                 self._versions[id] = app.version

@@ -100,14 +100,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         definition = change.after if plan.replaces_definition else {**change.before, **change.after}
         # A change that changes nothing may still fail, if the app was broken before. There is nothing to undo then.
         rolls_back = self.rolls_back and plan.pending
-        release_plan = ReleasePlan(
-            changes=(replace(change, after=definition),),
-            verdict=plan.verdict,
-            accepted=plan.accepted,
-            secret_undo=SecretUndo.plan(
-                connection.marathon, [change.id] if rolls_back and definition.get("secrets") else []
-            ),
-        )
+        release_plan = _plan_release(plan, definition, connection, rolls_back=rolls_back)
         title = f"update {change.id}"
         release = AppsRelease(
             release_plan, connection, emit, self.options, title=title, force=self.force, rolls_back=rolls_back
@@ -135,9 +128,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
                 raise release.roll_back_deployment(deployment, error) from None
             if not isinstance(error, ReleaseFailed):
                 raise
-            undo = f"the change stays in place; to undo it, run: {connection.format_command(f'rollback {change.id}')}"
-            if (count := specs.instances_of(change.before)) != specs.instances_of(definition):
-                undo += f"\n  and then: {connection.format_command(f'scale {change.id} {count}')}"
+            undo = _describe_undo(change, definition, connection)
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, undo)))) from None
         return tracker.conclude()
 
@@ -152,6 +143,29 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         if self.replaces_definition and not files:
             raise UsageError("--replace needs a file")
         return files[0] if files else None
+
+
+def _plan_release(
+    plan: UpdatePlan, definition: Spec, connection: ClusterConnection, *, rolls_back: bool
+) -> ReleasePlan:
+    """Return the update as a release of the app's whole new `definition`."""
+    (change,) = plan.changes
+    apps_with_secrets = [change.id] if rolls_back and definition.get("secrets") else []
+    return ReleasePlan(
+        changes=(replace(change, after=definition),),
+        verdict=plan.verdict,
+        accepted=plan.accepted,
+        secret_undo=SecretUndo.plan(connection.marathon, apps_with_secrets),
+    )
+
+
+def _describe_undo(change: SpecChange, definition: Spec, connection: ClusterConnection) -> str:
+    """Return the commands that undo a failed update. A rollback alone would keep the new number of instances."""
+    undo = f"the change stays in place; to undo it, run: {connection.format_command(f'rollback {change.id}')}"
+    count = specs.instances_of(change.before)
+    if count != specs.instances_of(definition):
+        undo += f"\n  and then: {connection.format_command(f'scale {change.id} {count}')}"
+    return undo
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -239,7 +239,7 @@ def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...
         bundle = Bundle(bundle.path.with_name(f"{installed.sha256}.tar.gz"), installed.sha256, bundle.version)
     archive, symlink = _install_release(bundle, link, services)
 
-    # The host compiles the code in the background, while mesosctl goes on with its next steps. Uploading bytecode
+    # The host compiles the code in the background, while mesosctl continues with its next steps. Uploading bytecode
     # instead would make the release depend on the Python of the machine that runs mesosctl.
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
     archive = replace(archive, warm_up=precompile)

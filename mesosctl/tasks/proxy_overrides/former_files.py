@@ -91,7 +91,7 @@ def merge_site_texts(former: FormerFile) -> str:
     if former.present in ("", former.backup):
         return edited
 
-    # The site has written its file anew, or an interrupted run has left it there.
+    # The site has rewritten its file, or an interrupted run has left it there.
     if edited == former.backup or edited in former.present:
         return former.present
     if former.present in edited:

@@ -55,7 +55,7 @@ class Administrator:
         self.add_setting(path, *((copies[0], "added to the copy") if copies else ()))
 
     def replace_file(self, path):
-        """Write the whole file anew, as Puppet does."""
+        """Rewrite the whole file, as Puppet does."""
         # mesos.conf has no heading by which mesosctl could tell its own line from the site's only line.
         if self.host.locate(path).exists() and "ld.so" not in path:
             self.host.write(path, "")

@@ -249,7 +249,10 @@ def describe_failed_readiness(
 ) -> Symptom | None:
     """Return a symptom for a new instance that fails a readiness check, or None."""
     failures = {result.task_id: result for result in readiness.results(app.id) if result.cause}
-    for instance in instances if failures else ():
+    if not failures:
+        return None
+
+    for instance in instances:
         result = failures.get(instance.task_id)
         if result and instance.agent and config_version(instance.app) == config_version(app):
             return Symptom(
