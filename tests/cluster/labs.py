@@ -14,11 +14,8 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
 from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
+from tests.helpers.releases import resolve_revision
 from tests.helpers.sites import bystanders
-
-# The commit from which the tests upgrade a cluster, and its version.
-LAST_RELEASE = "c6df0233"
-LAST_VERSION = "0.8.0"
 
 
 @contextmanager
@@ -58,15 +55,16 @@ def initialize(cluster: Cluster, roles: dict[str, str], *options: str) -> Cluste
 
 
 def released(cluster: Cluster, revision: str, folder: Path) -> Cluster:
-    """The same cluster, operated with mesosctl as it was at a Git revision."""
+    """The same cluster, operated with mesosctl as it was at a released version or a Git revision."""
     return replace(cluster, code=code_of(revision, folder))
 
 
 def code_of(revision: str, folder: Path) -> Path:
-    """A new folder with the package as it was at a Git revision."""
-    code = folder / revision
+    """A new folder with the package as it was at a released version or a Git revision."""
+    commit = resolve_revision(revision)
+    code = folder / commit
     code.mkdir()
-    archive = subprocess.check_output(["git", "archive", revision, "mesosctl"], cwd=Path(__file__).parents[2])
+    archive = subprocess.check_output(["git", "archive", commit, "mesosctl"], cwd=Path(__file__).parents[2])
     subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
     return code
 

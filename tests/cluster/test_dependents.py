@@ -20,8 +20,8 @@ from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "af0853b"
-"""0.2.0, whose Docker tasks wrote to their sandbox instead of their volume."""
+RELEASE = "0.2.0"
+"""A release whose Docker tasks wrote to their sandbox instead of their volume."""
 ROLES = {"h1": "zookeeper master marathon", "h2": "agent"}
 DATABASE = {
     "id": "/pg",

@@ -26,7 +26,6 @@ from tests.machines.databases import Postgres, Redis
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
-RELEASE_0_5 = "96eb6c48"
 DAEMON_JSON = "/etc/docker/daemon.json"
 OPERATORS_SETTINGS = '{"labels": ["owner=ops"]}\n'
 OTHER = (
@@ -51,7 +50,7 @@ def cluster(state_home, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def previous(cluster, tmp_path_factory):
-    previous = released(cluster, RELEASE_0_5, tmp_path_factory.mktemp("release"))
+    previous = released(cluster, "0.5.0", tmp_path_factory.mktemp("release"))
     previous.mesosctl("hosts", "trust", "--yes")
     previous.mesosctl("bootstrap", "--yes")
     previous.mesosctl("start-cluster")

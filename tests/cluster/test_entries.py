@@ -23,7 +23,7 @@ from tests.helpers.waiting import eventually, wait_for_port
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_ADDRESSES = "96eb6c48"
+WITHOUT_ADDRESSES = "0.5.0"
 """The last release that configured hosts with their names."""
 SLEEPER = {"id": "/sleeper", "cmd": "sleep 3600", "cpus": 0.1, "mem": 32}
 DATABASE = {

@@ -22,7 +22,6 @@ from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
-RELEASE_0_6 = "3bb6fc76"
 PROFILE = Path(__file__).with_name("base_profile.pp").read_text()
 LINE_TO_ADD = '"live-restore": true'
 
@@ -65,7 +64,7 @@ def test_a_cluster_of_0_6_upgrades_rolls_back_and_keeps_live_restore_until_it_is
     write_settings = f"mkdir -p /etc/docker && echo '{owners_settings}' >{DAEMON_JSON}"
     with host_behind_proxy("owners", tmp_path) as cluster:
         cluster.sh("h1", write_settings)
-        previous = released(cluster, RELEASE_0_6, tmp_path)
+        previous = released(cluster, "0.6.0", tmp_path)
         previous.mesosctl("hosts", "trust", "--yes")
         previous.mesosctl("bootstrap", "--yes")
         previous.mesosctl("start-cluster")

@@ -24,12 +24,13 @@ from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
 from tests.helpers.leaks import assert_no_secret
+from tests.helpers.releases import COMMITS
 
 pytestmark = pytest.mark.slow
 
 PROXY_PASSWORD = "from-the-vault-7Qx"
-BEFORE_THE_GROUPS = "96eb6c48"
-"""0.5.0, whose playbook changed every host of the inventory."""
+BEFORE_THE_GROUPS = COMMITS["0.5.0"]
+"""A release whose playbook changed every host of the inventory."""
 HOSTS = """\
 [zookeeper]
 h3 ansible_host={h3}

@@ -28,7 +28,6 @@ HOSTS = ("h1", "h2")
 BOB = "bob@corp.example"
 HOME = "/home/corp.example/bob"
 BOBS_FILE = f"{HOME}/.ssh/authorized_keys"
-RELEASE_0_6_0 = "3bb6fc76"
 SQUASH_ROOT = "/etc/systemd/system/ssh.service.d/squash.conf"
 
 
@@ -119,7 +118,7 @@ def test_a_revoked_or_expired_certificate_ends_the_access(bob):
 
 
 def test_a_colleague_with_a_plain_key_follows_the_choice_even_after_0_6_0_has_rewritten_the_record(bob, tmp_path):
-    previous = released(bob, RELEASE_0_6_0, tmp_path)
+    previous = released(bob, "0.6.0", tmp_path)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "cleo"], check=True)
     previous.mesosctl("keys", "revoke", "--operator", str(tmp_path / "cleo.pub"))
     assert "has_operator_keys" not in bob.sh("h1", "cat /var/lib/mesosctl/record.json")

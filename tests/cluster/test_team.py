@@ -16,7 +16,7 @@ from tests.cluster.accounts import Account, new_account
 from tests.cluster.labs import assert_finds_its_own_state, initialize, released
 
 pytestmark = pytest.mark.slow
-WITHOUT_RECORD = "6d2a280a"
+WITHOUT_RECORD = "0.4.0"
 CONF = "/usr/local/etc/mesos"
 CERTIFICATES = f"sha256sum {CONF}/certificate.pem /etc/mesos-ingress/cluster.pem /usr/local/marathon/conf/keystore.p12"
 REVOKED = f"cat {CONF}/revoked-certificates"

@@ -14,7 +14,6 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import LAST_VERSION
 from tests.cluster.name_server import NameServer, gateway
 from tests.cluster.traffic import (
     CLIENT_HOSTS,
@@ -27,6 +26,7 @@ from tests.cluster.traffic import (
     format_table,
 )
 from tests.conftest import temporary_lab
+from tests.helpers.releases import LAST_RELEASE
 from tests.helpers.sites import lab_proxy
 from tests.helpers.waiting import eventually
 
@@ -63,7 +63,7 @@ def rows(request):
     yield rows
     with request.config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
         for is_separate in (False, True):
-            if table := {name: row for name, row in rows.items() if (LAST_VERSION in name) == is_separate}:
+            if table := {name: row for name, row in rows.items() if (LAST_RELEASE in name) == is_separate}:
                 print(f"\n\n{format_table(table)}")
 
 
@@ -105,13 +105,13 @@ def set_keys(busy, section, **keys):
 
 
 def test_from_the_last_release(busy, measure):
-    with measure(f"upgrade from {LAST_VERSION}", release=Release.LAST):
+    with measure(f"upgrade from {LAST_RELEASE}", release=Release.LAST):
         busy.upgrade()
-    with measure(f"rollback to {LAST_VERSION}"):
+    with measure(f"rollback to {LAST_RELEASE}"):
         busy.roll_back()
     busy.run("plan")
 
-    with measure(f"upgrade --finalize from {LAST_VERSION}"):
+    with measure(f"upgrade --finalize from {LAST_RELEASE}"):
         busy.run("upgrade --finalize --yes")
     busy.run("plan")
     busy.cluster.comes_to_break(set())

@@ -16,8 +16,8 @@ from tests.helpers.sites import lab_proxy
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(1800)]
 
-RELEASE = "ae6eb365"
-"""0.7.0, which neither diverts a wgetrc that it creates, nor admits Marathon to the agents of an open cluster."""
+RELEASE = "0.7.0"
+"""A release that neither diverts a wgetrc that it creates, nor admits Marathon to the agents of an open cluster."""
 ROLES = {"h1": "zookeeper master", "h2": "marathon", "h3": "agent"}
 LIST_RULES = "ufw status; cat /var/lib/mesosctl/firewall"
 DROP_IN = "/etc/systemd/system/docker.service.d/http-proxy.conf"

@@ -27,7 +27,7 @@ from tests.helpers.waiting import eventually
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
 SERVER = "zookeeper master marathon agent"
-OLD_RELEASE, OLD_VERSION = "ae6eb365", "0.7.0"
+OLD_VERSION = "0.7.0"
 ROLES = {"h1": f"{SERVER} ingress", "h2": SERVER, "h3": SERVER}
 LIST_TRAFFIC_UNITS = "systemctl list-units --plain --no-legend 'mesos-names-*' 'mesos-ingress-*'"
 LIST_CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
@@ -95,7 +95,7 @@ def losing_nothing(step: str, cluster: Cluster, customers: Customers, *, ends_wi
 def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
     monkeypatch.setenv("PASSPHRASE", "correct horse")
     backup = (str(tmp_path / "shop.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
-    previous = released(cluster, OLD_RELEASE, tmp_path)
+    previous = released(cluster, OLD_VERSION, tmp_path)
     customers = open_shop(previous)
 
     # A backup of a volume stops its app, so it comes before the steps that must keep every task.

@@ -18,9 +18,10 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks.mesos.releases import FORMER_LINK
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import LAST_RELEASE, LAST_VERSION, initialize, released
+from tests.cluster.labs import initialize, released
 from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
+from tests.helpers.releases import LAST_RELEASE
 from tests.helpers.sites.site_table import GATE
 from tests.helpers.waiting import eventually
 
@@ -114,12 +115,12 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
 def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload):
     with workload.unharmed():
         screen = cluster.mesosctl("bootstrap", "--yes").stdout
-        assert f"Mesos: {LAST_VERSION} → {__version__}\nCanary: h1." in screen
+        assert f"Mesos: {LAST_RELEASE} → {__version__}\nCanary: h1." in screen
 
         cluster.sh("h2", f"rm {LIBRARY_FILE} && systemctl restart --no-block mesos-agent")
         changed = cluster.changed("bootstrap", "--yes")
         assert {change.split()[0] for change in changed} == {"h2"}
-        assert LAST_VERSION in cluster.sh("h2", f"ls {LIBRARY_FILE} && readlink {FORMER_LINK}"), (
+        assert LAST_RELEASE in cluster.sh("h2", f"ls {LIBRARY_FILE} && readlink {FORMER_LINK}"), (
             "a repair is no upgrade"
         )
 

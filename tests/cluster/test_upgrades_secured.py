@@ -22,8 +22,8 @@ from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "af0853b"
-"""0.2.0, the last one whose agents shared a credential."""
+RELEASE = "0.2.0"
+"""The last release whose agents shared a credential."""
 ROLES = {
     "h1": "zookeeper master marathon agent",
     "h2": "zookeeper master",

@@ -38,7 +38,7 @@ from tests.integration.browser import chromium
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_SCRIPTS = "3bb6fc76"
+WITHOUT_SCRIPTS = "0.6.0"
 HOSTS = ("h1", "h2", "h3")
 FOREIGN = ("/usr/local/bin/zkCli.sh", "/usr/bin/zkServer.sh")
 OUR_FILES = "ls -d /usr/local/bin/zk*.sh /etc/zookeeper/cli /etc/zookeeper/conf/zookeeper-env.sh 2>/dev/null; true"

@@ -17,10 +17,11 @@ import mesosctl
 from mesosctl import lab
 from tests.cluster import traffic_programs
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import LAST_RELEASE, initialize, released
+from tests.cluster.labs import initialize, released
 from tests.cluster.named_apps import apply
 from tests.cluster.traffic_programs import SITES, Attempt, Traffic, list_visitors
 from tests.cluster.workload import VOLUMES
+from tests.helpers.releases import LAST_RELEASE
 from tests.helpers.sites.lab_proxy import network_of
 from tests.helpers.waiting import eventually
 

@@ -26,7 +26,6 @@ __all__ = ["key", "make_sshd"]
 
 pytestmark = pytest.mark.slow
 
-RELEASE_0_5 = "96eb6c48"
 APPS, VERSIONS, BACKUPS = 300, 50, 2
 PATIENCE_SECONDS = 300
 SMALL = {"cpus": 0.01, "mem": 32}
@@ -43,7 +42,7 @@ class Site:
 @pytest.fixture(params=["this release", "0.5.0"])
 def site(request: pytest.FixtureRequest, tmp_path: Path, key: Path, make_sshd, monkeypatch) -> Iterator[Site]:
     if request.param == "0.5.0":
-        code = code_of(RELEASE_0_5, tmp_path)
+        code = code_of("0.5.0", tmp_path)
         monkeypatch.chdir(code)  # where `python -m` looks first
         monkeypatch.setenv("PYTHONPATH", str(code))
     monkeypatch.setenv("HOME", str(tmp_path))

@@ -19,7 +19,6 @@ from tests.integration.marathon import alone, site
 
 pytestmark = pytest.mark.slow
 
-RELEASE_0_8 = "c6df0233"
 SERVE = f"exec {sys.executable} -S -c {shlex.quote(Path(release_app.__file__).read_text())}"
 
 
@@ -32,7 +31,7 @@ def marathon(tmp_path):
 @pytest.fixture
 def earlier(tmp_path):
     """The environment in which Python runs mesosctl 0.8.0."""
-    return {"PYTHONPATH": str(code_of(RELEASE_0_8, tmp_path)), "PYTHONSAFEPATH": "1"}
+    return {"PYTHONPATH": str(code_of("0.8.0", tmp_path)), "PYTHONSAFEPATH": "1"}
 
 
 def apply(marathon, version, mode, *options, **environment):

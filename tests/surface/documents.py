@@ -18,6 +18,7 @@ from mesosctl.lab import Lab
 from tests.cluster.labs import further_addresses
 from tests.helpers import forked
 from tests.helpers.recordings import recorded
+from tests.helpers.releases import COMMITS
 
 TOUR = """
 0 lab up: --name {lab} --hosts 1
@@ -184,7 +185,7 @@ def _prepare(lab: Lab, folder: Path, second: str) -> None:
         "unplaceable": APP | {"id": "/unplaceable", "mem": 10**7},
     }.items():
         (folder / f"{name}.yaml").write_text(yaml.safe_dump(content))
-    (folder / "bundle.tar").write_bytes(recorded.content("af0853b", "bundle-2.tar.gz"))
+    (folder / "bundle.tar").write_bytes(recorded.content(COMMITS["0.2.0"], "bundle-2.tar.gz"))
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "colleague"], check=True)
 
 

@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
+from tests.helpers.releases import COMMITS
+
 FOLDER = Path(__file__).parents[2] / "data/formats"
-FIRST = "09bdab1"
+FIRST = COMMITS["0.1.0"]
 BOOT_ID = "00000000-0000-4000-8000-000000000000"
 PASSPHRASE = "for tests only"
 

@@ -46,7 +46,7 @@ def test_numbers_with_a_marker_behind_them() -> None:
 
 
 def test_releases_that_look_for_no_marker_stop_at_one() -> None:
-    """What 09bdab1 does with the first thing it reads: it must fail, before it writes."""
+    """What 0.1.0 does with the first thing it reads: it must fail, before it writes."""
     with pytest.raises(ValueError, match="invalid literal"):
         int(b"7 " + MARKER)
     with pytest.raises(msgspec.DecodeError):

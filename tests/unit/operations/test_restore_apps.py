@@ -23,8 +23,9 @@ from mesosctl.problems.accepted import Accepted
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.shared.marathon_model.answers.residents import Resident, SiteVolume, VolumeSite
 from tests.helpers.recordings import recorded
+from tests.helpers.releases import COMMITS
 
-LATEST = "96eb6c48"
+LATEST = COMMITS["0.5.0"]
 RELEASED_COST = 2**17
 """That of the recorded files. The other tests of this folder lower it."""
 VOLUME = {"containerPath": "data", "mode": "RW", "persistent": {"size": 16}}

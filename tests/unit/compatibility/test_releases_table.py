@@ -1,0 +1,16 @@
+"""The table of releases agrees with the recorded data and with today's version."""
+
+from packaging.version import Version
+
+from mesosctl import __version__
+from tests.helpers.recordings import recorded
+from tests.helpers.releases import COMMITS
+
+
+def test_the_releases_are_those_whose_data_are_recorded():
+    assert sorted(COMMITS.values()) == recorded.releases("zookeeper.json.gz")
+
+
+def test_the_versions_rise_up_to_todays():
+    versions = [Version(version) for version in (*COMMITS, __version__)]
+    assert versions == sorted(set(versions))
