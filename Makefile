@@ -6,9 +6,12 @@ BIN := $(VENV)/bin
 LAB := demo
 # The distribution's Python, if it will do: hosts run that one, and it is a quarter faster than a plain build from source.
 PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null && echo /usr/bin/python3 || echo python3)
+# Every package is pinned, so that somebody else's release breaks no checkout. UNPINNED=1 installs today's newest ones.
+PINS := $(if $(UNPINNED),,--constraint constraints.txt)
+BUILD_PINS := $(PINS:--constraint=--build-constraint)
 # Python compiles what it imports. pip would compile everything, which takes a third of its time.
 # The second --quiet hides the notices of setuptools about editable installations.
-INSTALL := $(BIN)/pip install --quiet --quiet --no-compile --editable
+INSTALL := $(BIN)/pip install --quiet --quiet --no-compile $(PINS) $(BUILD_PINS) --editable
 MAKE_VENV := -m tests.helpers.tiers.make_venv
 PYTEST := $(BIN)/pytest --durations=15
 # Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
@@ -27,7 +30,7 @@ FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo demo-down test app-and-unit unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
-.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos docs clean
+.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos docs constraints clean
 
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
@@ -167,10 +170,16 @@ docs: $(VENV)/docs/.ready  ## The manual as a site with navigation and search, i
 	$(VENV)/docs/bin/sphinx-build --quiet --fresh-env --fail-on-warning --conf-dir docs/site --doctree-dir build/doctrees . build/site
 	@echo "Open build/site/index.html in a browser."
 
-$(VENV)/docs/.ready: pyproject.toml
-	$(PYTHON) $(MAKE_VENV) $(VENV)/docs
-	$(VENV)/docs/bin/pip install --quiet --no-compile --group docs
+$(VENV)/docs/.ready: pyproject.toml constraints.txt
+	$(PYTHON) $(MAKE_VENV) $(VENV)/docs $(PINS)
+	$(VENV)/docs/bin/pip install --quiet --no-compile $(PINS) --group docs
 	touch $@
+
+# uv gets its own environment, because the old pins may contradict a changed pyproject.toml. setuptools builds mesosctl.
+constraints:  ## Renew constraints.txt with today's newest packages, for every supported Python
+	$(PYTHON) $(MAKE_VENV) $(VENV)/uv uv
+	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --universal --python-version 3.11 \
+		--upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
 
 system:
 	@sh tests/helpers/tiers/install-system-packages.sh
@@ -179,7 +188,7 @@ newest: $(NEWEST)/.python-$(NEWEST_PYTHON)
 
 # A second virtual environment, with the newest Python and the newest ansible-core. Its other packages have the same
 # versions as in the first, because hosts get the control machine's versions and both environments manage one lab.
-$(NEWEST)/.python-$(NEWEST_PYTHON): pyproject.toml tests/helpers/tiers/newest-tools.txt | $(VENV)/.ready
+$(NEWEST)/.python-$(NEWEST_PYTHON): pyproject.toml constraints.txt tests/helpers/tiers/newest-tools.txt | $(VENV)/.ready
 	$(BIN)/python -m tests.helpers.tiers.install_python $(VENV)/python-pinned $(NEWEST_PYTHON)
 	$(VENV)/python-pinned/bin/python -m venv --clear $(NEWEST)
 	$(BIN)/pip freeze --exclude-editable --exclude ansible-core --exclude resolvelib >$(NEWEST)/constraints.txt
@@ -192,11 +201,11 @@ $(VENV)/.ready: $(VENV)/.dev
 	touch $@
 
 # pip uses one core. Another one meanwhile compiles the modules, which each pytest worker would otherwise do.
-$(VENV)/.dev: pyproject.toml
+$(VENV)/.dev: pyproject.toml constraints.txt
 	@command -v $(PYTHON) >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
-	$(PYTHON) $(MAKE_VENV) $(VENV)
+	$(PYTHON) $(MAKE_VENV) $(VENV) $(PINS)
 	$(BIN)/python -m compileall -qq mesosctl tests/helpers tests/unit & $(INSTALL) '.[dev]' && wait
 	touch $@
 

@@ -22,6 +22,7 @@ build_ignore:
   - README.md
   - Vagrantfile
   - build
+  - constraints.txt
   - dist
   - docs
   - examples

@@ -10,6 +10,8 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+env:
+  UNPINNED: ${{ github.event_name == 'schedule' && '1' || '' }} # the weekly run gets the packages that users would get
 jobs:
   make-test:
     runs-on: ${{ matrix.runner }}

@@ -98,4 +98,6 @@ def test_make_test_passes_with_the_newest_python_and_packages(newest_python, tmp
         SOURCE, checkout, symlinks=True, ignore=shutil.ignore_patterns(".git", ".venv", "build", "__pycache__")
     )
 
-    assert "make test has passed" in run("make", "test", "COMPLETE=1", f"PYTHON={newest_python}", folder=checkout)
+    assert "make test has passed" in run(
+        "make", "test", "COMPLETE=1", "UNPINNED=1", f"PYTHON={newest_python}", folder=checkout
+    )

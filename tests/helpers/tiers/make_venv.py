@@ -1,4 +1,4 @@
-"""Creates a virtual environment with a current pip: `python3 -m tests.helpers.tiers.make_venv FOLDER`.
+"""Creates a virtual environment with a current pip: `python3 -m tests.helpers.tiers.make_venv FOLDER [ARGUMENT…]`.
 
 `python3 -m venv` would first install and compile the pip that came with Python. On Debian 12, that pip is too old for
 mesosctl, and is much slower at reading an index. So it is only run from its wheel, to fetch its successor.
@@ -17,14 +17,15 @@ def find_pip_wheel() -> Path | None:
     return next((wheel for folder in folders if folder for wheel in Path(folder).glob("pip-*.whl")), None)
 
 
-def make_venv(folder: Path) -> int:
-    """Create the environment, and return pip's exit code."""
+def make_venv(folder: Path, install_arguments: list[str]) -> int:
+    """Create the environment, with further arguments for `pip install`, and return pip's exit code."""
     wheel = find_pip_wheel()
     venv.create(folder, symlinks=True, with_pip=wheel is None)
 
     pip = [wheel / "pip"] if wheel else ["-m", "pip"]
-    return subprocess.call([folder / "bin/python", *pip, "install", "--quiet", "--no-compile", "pip>=25.2"])
+    install = ["install", "--quiet", "--no-compile", "pip>=25.2", *install_arguments]
+    return subprocess.call([folder / "bin/python", *pip, *install])
 
 
 if __name__ == "__main__":
-    sys.exit(make_venv(Path(sys.argv[1])))
+    sys.exit(make_venv(Path(sys.argv[1]), sys.argv[2:]))
