@@ -14,7 +14,7 @@ from pathlib import Path
 from mesosctl.errors import Severity
 from mesosctl.inventory.assemble import assemble_cluster
 from mesosctl.inventory.checks import check_cluster
-from mesosctl.inventory.open_access import warn_of_missing_passwords
+from mesosctl.inventory.omissions import warn_of_omissions
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, find_key_path, find_ssh_key
 from mesosctl.inventory.spec_lists import normalize_list_keys
@@ -88,13 +88,13 @@ def read(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
-    warns_if_open: bool = False,
+    warns_of_omissions: bool = False,
     state_dir: Path | None = None,
 ) -> Loaded:
     """Read an inventory like `load_inventory`, but return its errors and warnings instead of raising.
 
-    With `require_logins`, the secrets for SSH and sudo must have values too. With `warns_if_open`, a cluster that
-    merely happens to have no passwords gets a warning.
+    With `require_logins`, the secrets for SSH and sudo must have values too. With `warns_of_omissions`, settings that
+    were probably forgotten, such as passwords, get a warning.
     """
     try:
         with path.open("rb") as file:
@@ -112,7 +112,7 @@ def read(
         require_logins=require_logins,
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
-        warns_if_open=warns_if_open,
+        warns_of_omissions=warns_of_omissions,
         state_dir=state_dir,
     )
 
@@ -125,7 +125,7 @@ def read_bytes(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
-    warns_if_open: bool = False,
+    warns_of_omissions: bool = False,
     state_dir: Path | None = None,
     hosts_without_role: Mapping[str, str] = EMPTY_MAPPING,
 ) -> Loaded:
@@ -148,8 +148,8 @@ def read_bytes(
     cluster = (
         _parse_cluster(source.text, path, reader, hosts_without_role, state_dir) if source.text is not None else None
     )
-    if cluster and warns_if_open:
-        warn_of_missing_passwords(cluster, reader)
+    if cluster and warns_of_omissions:
+        warn_of_omissions(cluster, reader)
 
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text a second time without
     # them.

@@ -33,7 +33,7 @@ from mesosctl.model.names import Names
 from mesosctl.model.origins import Origins
 from mesosctl.model.proxy import PROXY, Proxy
 from mesosctl.model.secret_keys import SecretKeys
-from mesosctl.model.shared_files import DAEMON_JSON, UNMANAGEABLE_PATHS
+from mesosctl.model.shared_files import DAEMON_JSON, UnmanageablePath
 from mesosctl.model.ssh import Keys
 from mesosctl.model.ssh_keys import SshKeySettings
 from mesosctl.model.system import FirewallMode, Java, Limits, SelinuxMode, Time
@@ -151,7 +151,7 @@ class DeclaredCluster:
     hosts_file: bool = setting(True, BOOLEAN, "Write the names of all hosts into /etc/hosts.")
     unmanaged_files: tuple[str, ...] = setting(
         (),
-        ListOf(one_of(*UNMANAGEABLE_PATHS), example=DAEMON_JSON),
+        ListOf(UnmanageablePath(), example=DAEMON_JSON),
         "Shared files that mesosctl leaves to another program, such as Puppet. It neither writes nor restores them.",
         example=f"[{DAEMON_JSON}]",
     )

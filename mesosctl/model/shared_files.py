@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 
+from mesosctl.settings.kinds import Choice, Wrong
 from mesosctl.support.frozen import frozen
 
 DAEMON_JSON = "/etc/docker/daemon.json"
@@ -31,6 +32,9 @@ class SharedFile:
     """What no longer works if the file's owner does not provide that content."""
     switch: str = ""
     """The inventory's line that leaves the files alone, as `dotted.key: value`, or "" for `unmanaged_files`."""
+
+    def matches(self, path: str) -> bool:
+        return any(fnmatchcase(path, pattern.replace("~", "*")) for pattern in self.paths)
 
 
 SHARED_FILES = (
@@ -167,14 +171,26 @@ UNMANAGEABLE_PATHS = tuple(path for file in SHARED_FILES if not file.switch for 
 """The values that the inventory's `unmanaged_files` accepts."""
 
 
+class UnmanageablePath(Choice):
+    """An entry of `unmanaged_files`. For a shared file that has its own switch, the error gives that switch."""
+
+    def __init__(self) -> None:
+        super().__init__({path: path for path in UNMANAGEABLE_PATHS})
+
+    def parse(self, text: str) -> str:
+        for file in SHARED_FILES:
+            if file.switch and file.matches(text):
+                raise Wrong(f"another key leaves `{text}` alone", expected=f"`{file.switch}` instead of this entry")
+        return str(super().parse(text))
+
+
 def advise_on_shared_files(descriptions: Iterable[str]) -> str:
     """Return advice on leaving files to another program, or "" if none of the descriptions mentions a shared file.
 
     A description is a text with a path among its words, such as `block hosts in /etc/hosts`.
     """
-    patterns = [path.replace("~", "*") for file in SHARED_FILES for path in file.paths]
     words = dict.fromkeys(word for description in descriptions for word in description.split())
-    paths = [word for word in words if any(fnmatchcase(word, pattern) for pattern in patterns)]
+    paths = [word for word in words if any(file.matches(word) for file in SHARED_FILES)]
     if not paths:
         return ""
 

@@ -214,7 +214,7 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     from mesosctl.inventory.editions import assume_first_bootstrap
     from mesosctl.inventory.load import read
 
-    loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets, warns_if_open=True)
+    loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets, warns_of_omissions=True)
     if loaded.cluster:
         loaded = replace(loaded, cluster=assume_first_bootstrap(loaded.cluster))
     settings = _list_effective_settings(loaded) if effective else None

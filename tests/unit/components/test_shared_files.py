@@ -168,6 +168,14 @@ def test_a_setting_for_an_unmanaged_daemon_json_is_refused(setting):
     assert "`unmanaged_files` lists" in error.message
 
 
+@pytest.mark.parametrize(
+    ("path", "switch"), [("/etc/hosts", "hosts_file: false"), ("/root/.m2/settings.xml", "proxy.tools.maven: false")]
+)
+def test_a_file_with_its_own_switch_is_refused_as_unmanaged_with_that_switch(path, switch):
+    [error] = read_inventory(f"unmanaged_files: [{path}]").errors
+    assert switch in error.expected
+
+
 def test_an_upgrade_writes_the_agents_proxy_file_and_notes_it_for_a_rollback():
     cluster = read_cluster()
     agent, facts = cluster.host("h2"), HOSTS[0]
