@@ -60,8 +60,9 @@ def upgrade(
     The command installs the Mesos and Marathon that come with this mesosctl, or the releases that the inventory
     specifies. Where Mesos or ZooKeeper comes from the hosts' package repositories, it installs the newest package.
 
-    One host, the canary, is upgraded first. If its services do not work afterwards, it is rolled back, and the other
-    hosts are left unchanged. Services restart one at a time. If the command is interrupted, run it again.
+    One host of each role, the canary, is upgraded first. If a service does not work there afterwards, the canaries are
+    rolled back, and the other hosts are left unchanged. Services restart one at a time. If the command is interrupted,
+    run it again.
 
     You can return to the previous version with `mesosctl rollback`, until you run `mesosctl upgrade --finalize`.
 

@@ -69,8 +69,8 @@ def bootstrap(
     Start a new cluster afterwards with `mesosctl start-cluster`. In a running cluster, bootstrap starts new services
     itself, and adds or removes ZooKeeper servers one at a time.
 
-    If the version of Mesos or ZooKeeper changes, the new version is tried on one host first (the canary), and `mesosctl
-    rollback` can undo the change.
+    A new version of the bundled runtime or of a tarball is tried on one host of each role first (the canary), and
+    `mesosctl rollback` can undo the change. For packages, only `mesosctl upgrade` offers that.
 
     With --yes, the command asks nothing, refuses unknown host keys and skips the preflight checks. Run `mesosctl check`
     yourself in that case. For hosts without internet access, pass a file from `mesosctl bundle create` to --bundle.

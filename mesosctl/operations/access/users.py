@@ -179,6 +179,11 @@ def _require_level_enforcement(cluster: Cluster) -> None:
             fix="use mesos.authentication.credentials with ACLs "
             "(see `mesosctl explain docs/framework.md#give-a-framework-a-credential`)",
         )
+    if cluster.secure is not True and cluster.mesos.authentication:
+        raise RefusedError(
+            f"users need the CA and the passwords that mesosctl generates, but {cluster.name} has its own credentials",
+            fix="give people the passwords of mesos.authentication and marathon.flags.http_credentials instead",
+        )
     if cluster.secure is not True:
         raise RefusedError(f"{cluster.name} is not secured, so anyone can do anything", fix="run: mesosctl secure")
     if any("logins" in program.flags for program in (cluster.mesos.master, cluster.mesos.agent, cluster.marathon)):
