@@ -13,6 +13,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli.backup.check import check_option
 from mesosctl.cli.backup.files import (
     SaveView,
     contents_document,
@@ -76,10 +77,14 @@ ADVICE_AFTER_BACKUP = "Next: keep a copy on another machine, and store the passp
 
 @click.command(short_help="Save the cluster's data and keys in one encrypted file.")
 @with_output_document("backup")
+@check_option
 @inventory_only_option
 @click.option("--volumes", "all_volumes", is_flag=True, help="Include the data of all persistent volumes.")
 @click.option(
     "--volume", "apps", multiple=True, metavar="APP", help="Include the data of the volumes of this app, pod or group."
+)
+@click.option(
+    "--keep", type=click.IntRange(min=1), metavar="N", help="Keep the newest N backups, with the newest at FILE."
 )
 @no_stop_option
 @no_local_copy_option
@@ -91,6 +96,7 @@ def backup(
     inventory: Path,
     all_volumes: bool,
     apps: tuple[str, ...],
+    keep: int | None,
     no_stop: bool,
     no_local_copy: bool,
     passphrase: str | None,
@@ -110,12 +116,14 @@ def backup(
     free space for that copy, the instance stays stopped until its volumes have been transferred.
 
     If an instance does not come back, or a host with volumes is down, the backup is partial and the command exits with
-    1. While such a host is down, mesosctl stops only the apps that you pass to --volume.
+    1. While such a host is down, mesosctl stops only the apps that you pass to --volume. With --keep, a partial
+    backup goes to FILE.partial, and is counted separately.
 
     \b
     Examples:
       mesosctl backup cluster.backup
-      mesosctl backup cluster.backup --volumes --passphrase env:PASSPHRASE
+      mesosctl backup cluster.backup --volumes --keep 7 --passphrase env:PASSPHRASE
+      mesosctl backup cluster.backup --check
     """
     # The selection lists the apps and groups whose volumes are saved. The root group `/` contains all apps.
     selection = ("/", *apps) if all_volumes else apps
@@ -137,9 +145,9 @@ def backup(
 
     if not selection:
         content_lines += _describe_omitted_volumes(archive)
-        save = saving.SaveFile(file, archive, ask_passphrase)
+        save = saving.SaveFile(file, archive, ask_passphrase, keep)
         return perform_locally(
-            save, SaveView(file, lambda plan: content_lines, ADVICE_AFTER_BACKUP), yes=yes, dry_run=dry_run
+            save, SaveView(file, lambda plan: content_lines, ADVICE_AFTER_BACKUP, keep=keep), yes=yes, dry_run=dry_run
         )
 
     treat_termination_as_interrupt()
@@ -148,13 +156,14 @@ def backup(
         contents=archive,
         ask_passphrase=ask_passphrase,
         selection=selection,
+        keep=keep,
         stops_instances=not no_stop,
         copies_locally=not no_local_copy,
         overwrites_file=replaces_file,
         meter=show_transfer_progress,
     )
     view = SaveVolumesView(
-        file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], ADVICE_AFTER_BACKUP, operation
+        file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], ADVICE_AFTER_BACKUP, operation, keep=keep
     )
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 

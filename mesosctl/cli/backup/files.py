@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -23,10 +23,10 @@ from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import View
 from mesosctl.errors import UsageError
 from mesosctl.model import Secret
-from mesosctl.operations.backup import contents, previous, sealed
+from mesosctl.operations.backup import contents, generations, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan
-from mesosctl.support.text import list_some, printable
+from mesosctl.support.text import list_some, plural, printable
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 S = TypeVar("S", bound=SavePlan)
@@ -127,15 +127,21 @@ class SaveView(View[S, BackupWritten]):
     describe_contents: Callable[[S], Iterable[str]]
     """A function that takes the plan, and returns the lines that describe what the file will contain."""
     next_step: str
+    keep: int | None = field(default=None, kw_only=True)
 
     def show_plan(self, plan: S, *, dry_run: bool) -> None:
-        show_list(f"{self.file} will contain, from {plan.contents.cluster}:", self.describe_contents(plan))
-        if plan.overwrites_file:
+        path = generations.choose_path(self.file, plan.contents, self.keep)
+        show_list(f"{path} will contain, from {plan.contents.cluster}:", self.describe_contents(plan))
+        if self.keep:
+            echo(f"will keep {plural(self.keep, 'generation')} of {path}, including this one, and delete older ones")
+        elif plan.overwrites_file:
             echo(f"will replace the existing backup, {self.file}")
 
     def show_outcome(self, plan: S, outcome: BackupWritten) -> None:
-        if kept := outcome.kept:
+        if kept := outcome.stored.kept:
             echo(f"warning: the previous file was kept as {kept.path}, because {kept.reason}", err=True)
+        for line in outcome.stored.describe_cleanup():
+            echo(line)
         echo(f"Wrote {self.file} ({format_byte_size(outcome.size)}). {self.next_step}")
 
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
@@ -149,14 +155,17 @@ class SaveView(View[S, BackupWritten]):
 
         # Describe the outcome's contents if there is an outcome. A backup that had to end early contains less than was
         # planned.
+        archive = (outcome or plan).contents
+        path = generations.choose_path(self.file, archive, self.keep)
         fields: Fields = {
-            **contents_document(self.file, (outcome or plan).contents),
-            "replaces": plan.overwrites_file,
+            **contents_document(path, archive),
+            "replaces": plan.overwrites_file and path == self.file,
             "bytes": outcome.size if outcome else None,
-            "kept": str(outcome.kept.path) if outcome and outcome.kept else None,
+            "kept": str(outcome.stored.kept.path) if outcome and outcome.stored.kept else None,
         }
         if plan.contents.data:
             fields["pauses"] = [asdict(pause) for pause in outcome.pauses] if outcome else []
+            fields["deleted"] = list(map(str, outcome.stored.deleted)) if outcome else []
         return fields
 
 

@@ -10,4 +10,5 @@ cluster's data from ZooKeeper, and optionally persistent volumes. The main modul
 - `volumes` saves and refills persistent volumes, and `instances` prepares Marathon's state for that.
 - `partial` decides what a backup leaves out while a host is down.
 - `previous` keeps the previous backup file if it has something that the new one lacks.
+- `generations` keeps the newest N backups.
 """

@@ -142,3 +142,9 @@ def read(data: bytes, passphrase: Secret, path: Path) -> Contents:
         return msgspec.msgpack.decode(zlib.decompress(content), type=Contents)
     except (zlib.error, msgspec.MsgspecError) as error:
         raise RefusedError(f"the file has unexpected content: {error}", where=str(path)) from None
+
+
+def verify_volumes(path: Path, contents: Contents, passphrase: Secret) -> None:
+    """Read the data of all volumes in a file with these contents. Raise RefusedError if they are damaged."""
+    if contents.volumes:
+        sealed.Streams(path, passphrase, len(contents.volumes))

@@ -36,6 +36,7 @@ from mesosctl.model import DeclaredCluster, folders
 from mesosctl.model.known_hosts import SYSTEM_ROUTE_COMMENT, list_names_in_line, merge_lines
 from mesosctl.model.private_files import back_up_file, lock_state_folder, write_private
 from mesosctl.model.record import (
+    Record,
     find_folder_with_id,
     find_likeliest_folder,
     parse_record,
@@ -143,7 +144,7 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
 
     # The first cluster with a given name gets the default folder. Later clusters with that name get further folders.
     default_folder = list_folders_named(name)[0]
-    record = parse_record(_decode_file(dict(contents.state), default_folder.record.name))
+    record = extract_record(contents)
     if not record:
         servers = _decode_file(dict(contents.state), default_folder.members.name).splitlines()
         return find_likeliest_folder(name, set(servers), inventory or Path())
@@ -157,6 +158,10 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
     if not read_cached(default_folder):
         return default_folder
     return next(state for state in folders.generate_further_folders(name) if not read_known_routes(state))
+
+
+def extract_record(contents: Contents) -> Record | None:
+    return parse_record(_decode_file(dict(contents.state), ClusterState(Path()).record.name))
 
 
 def record_revisions(contents: Contents, inventory: Path | None = None) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
-from pathlib import Path
 
 from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
@@ -71,20 +70,21 @@ def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
         yield f"{', '.join(sorted(descriptions))}: {_EXPLANATIONS.get(reason, reason)}"
 
 
-def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:
+def build_error(written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:
     """Return the error that tells the operator what a written backup includes, what it lacks, and what to do.
 
     `cause` is set if an instance was stopped for the backup and did not start again.
     """
-    unsaved = written.contents.unsaved
+    file, unsaved = written.stored.path, written.contents.unsaved
     saved_apps = sorted({volume.app for volume in written.contents.volumes})
     volumes = f"the volumes of {list_some(saved_apps, 'in all')}" if saved_apps else "no volume"
 
     lines = [cause.what] if cause else []
     lines.append(f"{file} is {'a partial backup' if unsaved else 'complete'}. It has all definitions, and {volumes}")
     lines += (f"It lacks {gap}" for gap in describe_gaps(unsaved))
-    if kept := written.kept:
+    if kept := written.stored.kept:
         lines.append(f"The previous file was kept as {kept.path} because {kept.reason}")
+    lines += written.stored.describe_cleanup()
 
     fixes = [cause.fix] if cause and cause.fix else []
     return MesosctlError("\n    ".join(lines), fix="\n  ".join([*fixes, *_advise(unsaved)]))
@@ -99,8 +99,11 @@ def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
     if unavailable := select_by_gap(Gap.UNAVAILABLE):
         hosts = host_list(sorted({instance.host for instance in unavailable}), 60)
         yield f"`mesosctl doctor` says what is wrong with {hosts}; then run this again"
-    if select_by_gap(Gap.NOT_STOPPED):
-        yield "if an app does not belong to the same database as a missing one, add --volume APP to stop and save it"
+    # Other instances of an unavailable app are probably its replicas, so do not suggest stopping them.
+    not_stopped = {instance.app for instance in select_by_gap(Gap.NOT_STOPPED)}
+    if candidates := sorted(not_stopped - {instance.app for instance in unavailable}):
+        yield "to stop and save apps that share no database or quorum with an unavailable one, name them"
+        yield "add those that are independent to this command: " + " ".join(f"--volume {app}" for app in candidates)
     if select_by_gap(Gap.CUT_SHORT):
         yield "once it works, run this again"
     if held := select_by_gap(Gap.BEING_RESTORED):

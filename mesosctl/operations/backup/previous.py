@@ -43,21 +43,28 @@ def write_over(
     """
     with contents.open_for_writing(path, new, passphrase) as writer:
         add_volumes(writer)
-        return _keep_if_needed(path, new, passphrase)
+        reason = _explain_why_to_keep(path, new, passphrase) if path.exists() else ""
+        return keep_for_good(path, reason) if reason else None
 
 
-def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup | None:
-    """Keep the existing file under another name, if replacing it by `new` would lose something. Raises OSError."""
-    if not path.exists() or not (reason := _explain_why_to_keep(path, new, passphrase)):
-        return None
-
+def keep_for_good(path: Path, reason: str) -> KeptBackup:
+    """Give a file a name under which no later backup replaces or deletes it. Raises OSError."""
     kept = next(name for name in _generate_kept_names(path) if not name.exists())
+    preserve_as(path, kept)
+    return KeptBackup(kept, reason)
+
+
+def preserve_as(path: Path, kept: Path) -> None:
+    """Give another name to a file that is about to be replaced. Raises OSError."""
     try:
         # With a hard link, `path` still exists if writing the new file fails at the last moment.
         kept.hardlink_to(path.resolve())
     except OSError:  # FAT and some network file systems have no links
         path.rename(kept)
-    return KeptBackup(kept, reason)
+
+
+def format_file_time(path: Path) -> str:
+    return time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
 
 
 def list_kept_backups(path: Path) -> list[Path]:
@@ -67,7 +74,7 @@ def list_kept_backups(path: Path) -> list[Path]:
 
 def _generate_kept_names(path: Path) -> Iterator[Path]:
     """Yield possible names for the kept file: first `backup.kept-20250131-020000`, then with `.2`, `.3` and so on."""
-    name = path.name + KEPT_SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
+    name = path.name + KEPT_SUFFIX + format_file_time(path)
     yield path.with_name(name)
     yield from (path.with_name(f"{name}.{number}") for number in itertools.count(2))
 
@@ -84,7 +91,11 @@ def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
         return f"it cannot be opened: {error.what}"
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
+    return describe_loss(old, new)
 
+
+def describe_loss(old: Contents, new: Contents) -> str:
+    """Return what would be lost if `new` replaced `old`, a backup of the same cluster, or "" if nothing would."""
     # A kind of content, such as "apps", counts as missing if the new backup has none of the old backup's names of that
     # kind. It is not enough that the new backup has some app: one app that was started to test the new hosts does not
     # make up for the lost apps.

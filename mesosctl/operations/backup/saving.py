@@ -17,7 +17,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.status.disasters import detect_lost_data
 from mesosctl.inventory.load import read
 from mesosctl.model import DeclaredCluster, Secret
-from mesosctl.operations.backup import control_machine, instances, previous, sealed, secret_keys, trees, znodes
+from mesosctl.operations.backup import control_machine, generations, instances, sealed, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.context import ClusterReader
@@ -43,8 +43,7 @@ class BackupWritten(Outcome):
     contents: Contents
     """What the file contains. This is less than was planned if the backup had to end early."""
     size: int
-    kept: previous.KeptBackup | None
-    """The earlier file, if it was kept under another name because it has something that the new file lacks."""
+    stored: generations.StoredBackup
     pauses: Sequence[Pause] = ()
     """The periods for which instances were stopped to copy their volumes."""
 
@@ -56,25 +55,24 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
     file: Path
     contents: Contents
     ask_passphrase: Callable[[], Secret]
+    keep: int | None = None
 
     def plan(self) -> SavePlan:
         replaces = check_target(self.file)
         return SavePlan(question="Replace it?" if replaces else "", contents=self.contents, overwrites_file=replaces)
 
     def apply(self, plan: SavePlan) -> BackupWritten:
-        kept = previous.write_over(self.file, plan.contents, self.ask_passphrase())
-        return record_written(self.file, plan.contents, kept)
+        stored = generations.store(self.file, plan.contents, self.ask_passphrase(), self.keep)
+        return record_written(stored, plan.contents)
 
 
-def record_written(
-    file: Path, contents: Contents, kept: previous.KeptBackup | None, pauses: Sequence[Pause] = ()
-) -> BackupWritten:
+def record_written(stored: generations.StoredBackup, contents: Contents, pauses: Sequence[Pause] = ()) -> BackupWritten:
     """Record which version of each local file was exported, and return the outcome.
 
     A later `state import` uses that record to tell which machine has the newer file.
     """
     control_machine.record_revisions(contents)
-    return BackupWritten(contents=contents, size=file.stat().st_size, kept=kept, pauses=pauses)
+    return BackupWritten(contents=contents, size=stored.path.stat().st_size, stored=stored, pauses=pauses)
 
 
 def collect(
@@ -104,7 +102,7 @@ def check_target(file: Path) -> bool:
         raise RefusedError("the folder does not exist", where=str(file.parent), fix="create it, or choose another file")
     if not file.exists():
         return False
-    with file.open("rb") as present:
+    with sealed.open_for_reading(file) as present:
         if present.read(len(sealed.MAGIC)) != sealed.MAGIC:
             raise RefusedError("exists and is not a backup", where=str(file), fix="choose another file")
     return True

@@ -125,7 +125,7 @@ class Streams:
         self._path = path
         self._starts: list[int] = []
         self._sizes: list[int] = []
-        with _open_for_reading(path) as file:
+        with open_for_reading(path) as file:
             _, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)
             key, _ = _derive_keys(passphrase, head.salt)
             self._cipher = AESGCM(key)
@@ -140,7 +140,7 @@ class Streams:
         return self._sizes[stream]
 
     def read(self, stream: int) -> Generator[bytes, None, None]:
-        with _open_for_reading(self._path) as file:
+        with open_for_reading(self._path) as file:
             file.seek(self._starts[stream])
             yield from self._decrypt_frames(file, stream)
 
@@ -177,7 +177,7 @@ def read(path: Path) -> bytes:
     This function needs no passphrase, so it can check only the header line and the content's size. Raises RefusedError
     if either is wrong.
     """
-    with _open_for_reading(path) as file:
+    with open_for_reading(path) as file:
         head_line, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)
         content = bytearray()
         # The size in the header may be damaged and huge, so read in pieces instead of allocating it all at once.
@@ -219,7 +219,7 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
 
 
 @contextmanager
-def _open_for_reading(path: Path) -> Iterator[BinaryIO]:
+def open_for_reading(path: Path) -> Iterator[BinaryIO]:
     try:
         with path.open("rb") as file:
             yield file

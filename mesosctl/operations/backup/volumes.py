@@ -21,7 +21,7 @@ from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host, Secret
-from mesosctl.operations.backup import instances, partial, previous, trees
+from mesosctl.operations.backup import generations, instances, partial, trees
 from mesosctl.operations.backup.contents import Contents, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.instances import OwnedVolume
 from mesosctl.operations.backup.partial import Gap
@@ -105,9 +105,9 @@ class BackupPlan(SavePlan):
 class _CutShort(Exception):
     """Raised to discard the unfinished backup file, after a partial backup has been written in its place."""
 
-    def __init__(self, contents: Contents, kept: previous.KeptBackup | None) -> None:
+    def __init__(self, contents: Contents, stored: generations.StoredBackup) -> None:
         self.contents = contents
-        self.kept = kept
+        self.stored = stored
 
 
 @dataclass(kw_only=True)
@@ -123,6 +123,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     ask_passphrase: Callable[[], Secret]
     selection: Collection[str]
     """The apps, pods and groups whose volumes are saved."""
+    keep: int | None = None
     stops_instances: bool = True
     """Whether instances are stopped while their volumes are read. It is false with `--no-stop`."""
     copies_locally: bool = True
@@ -274,11 +275,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
         # If an agent deletes its temporary copy of a volume during the download, the file is written again.
         try:
-            kept = reader.retry_on_lost_copy(
-                lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes)
+            stored = reader.retry_on_lost_copy(
+                lambda: generations.store(self.file, plan.contents, passphrase, self.keep, add_volumes)
             )
         except _CutShort as cut:
-            contents, kept = cut.contents, cut.kept
+            contents, stored = cut.contents, cut.stored
         except MesosctlError:
             if restart_error:
                 context.events.warn(restart_error.what)
@@ -286,7 +287,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 "No backup was written" + (f"; {self.file} is unchanged" if plan.overwrites_file else "")
             )
             raise
-        self.written = record_written(self.file, contents, kept, reader.pauses)
+        self.written = record_written(stored, contents, reader.pauses)
 
         if restart_error is None:
             try:
@@ -295,7 +296,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 restart_error = error
         # A partial backup must be an error, because a scheduled backup is monitored only by its exit code.
         if restart_error or contents.unsaved:
-            raise partial.build_error(self.file, self.written, restart_error)
+            raise partial.build_error(self.written, restart_error)
         return self.written
 
     def _add_instance(
@@ -324,7 +325,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             for number in range(count):
                 writer.add_stream(streams.read(number))
 
-        return _CutShort(contents, previous.write_over(self.file, contents, passphrase, copy_volumes))
+        return _CutShort(contents, generations.store(self.file, contents, passphrase, self.keep, copy_volumes))
 
 
 def _require_reachable(instance_ids: Collection[str], context: ClusterReader) -> None:

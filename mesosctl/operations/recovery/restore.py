@@ -485,7 +485,7 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
         losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
     if apps := sorted({instance.app for instance in plan.unsaved}):
         text = f"the backup of {made} is partial, and these would start with empty volumes: {list_some(apps, 'in all')}"
-        advice = "restore a complete backup, such as the FILE.kept-DATE-TIME that this one has replaced"
+        advice = "restore a complete backup, such as FILE instead of FILE.partial, or FILE.kept-DATE-TIME"
         losses.append(Problem(EMPTY_VOLUMES, (), text, advice, apps=tuple(apps), may_be_accepted=True))
     if plan.migration and not plan.only_volumes_remain:
         losses += plan.migration.find_refusals()

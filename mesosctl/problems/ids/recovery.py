@@ -57,8 +57,8 @@ IDS = (
         "empty-volumes",
         meaning="`mesosctl restore` would start some apps with empty volumes, because the backup is "
         "[partial](backups.md#partial-backups) and no agent has their data.",
-        advice="Restore a complete backup instead; the last one was kept as `FILE.kept-DATE-TIME`. If the apps may "
-        "start without data, add `--accept empty-volumes`.",
+        advice="Restore a complete backup instead. The last one is `FILE` if you use `--keep`, and otherwise "
+        "`FILE.kept-DATE-TIME`. If the apps may start without data, add `--accept empty-volumes`.",
     ),
     declare(
         IdKind.REFUSAL,

@@ -75,7 +75,7 @@ class BackedUpCluster(MovingCluster):
             del self.tasks[task_id]
             self.site.status(task_id, TaskState.TASK_UNREACHABLE)
 
-    def back_up(self, *selection, stops=True):
+    def back_up(self, *selection, stops=True, keep=None):
         stored = Archive({}, 50).record(self.site.effects.changes)
         data = Data({}, tree({key: value for key, value in stored.items() if value}))
         archive = Contents("demo", 1.0, "anna@desk", BackupFile(b"", 1.0), {}, {}, data)
@@ -84,6 +84,7 @@ class BackedUpCluster(MovingCluster):
             contents=archive,
             ask_passphrase=lambda: PASSPHRASE,
             selection=selection,
+            keep=keep,
             stops_instances=stops,
             copies_locally=False,
         )
@@ -195,6 +196,24 @@ def test_while_a_host_is_down_only_what_needs_no_stop_is_saved(world):
     with pytest.raises(MesosctlError, match="is a partial backup"):
         world.back_up("/", stops=False)
     assert (gaps(FILE), set(world.tasks)) == ({"/etcd/e1": "unavailable"}, tasks)
+
+
+@pytest.mark.parametrize("fault", [lambda world: world.lose("a1"), lambda world: setattr(world, "crashing", {"a2"})])
+def test_with_keep_a_partial_backup_leaves_the_complete_one_in_place(world, fault):
+    world.back_up("/", keep=1)
+    complete = FILE.read_bytes()
+    fault(world)
+    with pytest.raises(MesosctlError, match=r"night\.backup\.partial is a partial backup"):
+        world.back_up("/", keep=1)
+    assert FILE.read_bytes() == complete
+    assert sorted(map(str, Path().glob(f"*{FILE}*"))) == [str(FILE), f"{FILE}.partial"]
+
+
+def test_the_advice_shows_how_to_name_the_apps_that_were_not_stopped(world):
+    world.lose("a1")
+    with pytest.raises(MesosctlError) as failure:
+        world.back_up("/")
+    assert failure.value.fix.endswith("this command: --volume /etcd/e2 --volume /etcd/e3")
 
 
 def test_an_app_that_is_named_is_saved_although_another_host_is_down(world):

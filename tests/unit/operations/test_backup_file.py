@@ -226,3 +226,20 @@ def test_the_last_copy_of_each_volume_is_kept(ids: list[str], is_kept: bool, tmp
     kept = previous.write_over(path, msgspec.structs.replace(CONTENTS, volumes=volumes), PASSPHRASE)
     assert bool(kept) == is_kept
     assert not kept or "its volume data for /db" in kept.reason
+
+
+def test_check_needs_no_inventory_and_reads_every_volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    path, archive = Path("file"), msgspec.structs.replace(CONTENTS, volumes=(VOLUME,))
+    previous.write_over(path, archive, PASSPHRASE, lambda writer: writer.add_stream([b"rows" * 100]))
+    whole = path.read_bytes()
+    check = ("backup", "file", "--check", "--passphrase", "env:PHRASE")
+    monkeypatch.setenv("PHRASE", PASSPHRASE.reveal())
+
+    done = run(*check, "-o", "json")
+    assert (done.returncode, json.loads(done.stdout)["contents"]["volumes"][0]["app"]) == (0, "/db")
+    assert run(*check, "--keep", "1").returncode == 64
+    assert run(*check, PHRASE="another one").returncode == 4
+    for damaged in (b"", whole[:-1], whole + b"\n", whole[:-100] + bytes(50) + whole[-50:]):
+        path.write_bytes(damaged)
+        assert run(*check).returncode == 4
