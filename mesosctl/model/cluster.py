@@ -11,6 +11,7 @@ from dataclasses import field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from mesosctl.model.backups import Backups
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import (
     CAPABILITIES,
@@ -176,6 +177,7 @@ class DeclaredCluster:
         example="7days",
     )
     """With None, the data of a destroyed volume is deleted at once."""
+    backups: Backups = setting(Backups(), Section(Backups), "When a backup is overdue.")
     tasks: TaskLimits = setting(
         TaskLimits(),
         Section(TaskLimits),

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
+from mesosctl.model.backups import Backups
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.monitoring import alertmanager, configuration
 from tests.unit.components.alerting import MAIL, PROXY, files, load
@@ -28,6 +30,7 @@ class Rules:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         cluster = load(folder, {"webhooks": ["http://127.0.0.1:1/"]})
+        cluster = replace(cluster, backups=Backups(every="8mins"))
         (folder / "rules.yml").write_text(files(cluster)[configuration.RULES].content)
 
     def check(
@@ -89,6 +92,21 @@ def rules(tmp_path: Path) -> Rules:
 def test_first_failure_of_a_job_fires_at_once_and_a_success_resolves_it(rules: Rules) -> None:
     series = marathon(SETTLED | {'job_failing{id="shop.dump",reason="exit status 3"}': "_x4 1x3 stale"})
     rules.check(series, "JobFailed", {"45s": [], "1m": job_failed("exit status 3"), "2m": []})
+
+
+@pytest.mark.parametrize(
+    ("recorded", "quiet", "firing"),
+    [
+        pytest.param({}, ["1m"], ["2m"], id="never made"),
+        pytest.param({"m1": "0x59 900x20", "m2": "0x80"}, ["11m", "15m"], ["12m"], id="late, and missed by a server"),
+        pytest.param({"m1": "0x4 stale", "m2": "0x80"}, ["5m", "11m"], ["12m"], id="a server is lost"),
+        pytest.param({"m1": "99999x80", "m2": "0x80"}, ["11m"], ["12m"], id="a wrong clock"),
+    ],
+)
+def test_overdue_backup(rules: Rules, recorded: dict[str, str], quiet: list[str], firing: list[str]) -> None:
+    series = {f'mesosctl_backup_timestamp_seconds{{host="{host}"}}': values for host, values in recorded.items()}
+    alert = [({"severity": "warning"}, "A complete backup of the cluster is overdue. Next: mesosctl doctor")]
+    rules.check(series, "BackupOverdue", {time: [] for time in quiet} | dict.fromkeys(firing, alert))
 
 
 def test_change_of_leader_does_not_resolve_an_alert(rules: Rules) -> None:

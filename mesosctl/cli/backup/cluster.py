@@ -108,8 +108,7 @@ def backup(
     """Save the cluster's data and keys in one encrypted file.
 
     FILE contains a snapshot of Marathon's apps, the masters' settings and all other data in ZooKeeper. It also contains
-    the inventory, the keys and everything else that `mesosctl state export` saves. Such a backup changes nothing on the
-    hosts.
+    the inventory, the keys and everything else that `mesosctl state export` saves. Such a backup stops nothing.
 
     The data in persistent volumes are included only if you pass --volumes or --volume. mesosctl then stops one instance
     at a time, copies its volumes on their host, and waits until the instance is ready again. If the disk has too little
@@ -145,7 +144,7 @@ def backup(
 
     if not selection:
         content_lines += _describe_omitted_volumes(archive)
-        save = saving.SaveFile(file, archive, ask_passphrase, keep)
+        save = saving.SaveFile(file, archive, ask_passphrase, keep, partial(saving.record_on_hosts, session.context))
         return perform_locally(
             save, SaveView(file, lambda plan: content_lines, ADVICE_AFTER_BACKUP, keep=keep), yes=yes, dry_run=dry_run
         )

@@ -27,6 +27,7 @@ from mesosctl.inspection.doctor import (
     largest_volumes,
     lost_agents,
     orphaned_volumes,
+    overdue_backup,
     silent_faults,
     work_causes,
 )
@@ -188,6 +189,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = largest_volumes.add_to_problems(causes, volume_lines)
     warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += lost_volume_warnings.result()
+    warnings += overdue_backup.find_warnings(run)
     warnings += find_memory_warnings(status.hosts)
     warnings += proxy_causes.find_warnings(run.facts)
     warnings += silent_faults.find_warnings(cluster, run.facts)

@@ -13,10 +13,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from mesosctl.clients.endpoints import require_vault
+from mesosctl.engine.command import run_command
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.status.disasters import detect_lost_data
 from mesosctl.inventory.load import read
-from mesosctl.model import DeclaredCluster, Secret
+from mesosctl.model import DeclaredCluster, Host, Secret
 from mesosctl.operations.backup import control_machine, generations, instances, sealed, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
@@ -27,6 +28,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage.volume_reading import Pause
 from mesosctl.security import users
 from mesosctl.settings.problem import InvalidInventory
+from mesosctl.tasks.monitoring import last_backup
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,6 +58,7 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
     contents: Contents
     ask_passphrase: Callable[[], Secret]
     keep: int | None = None
+    on_written: Callable[[Contents], None] = lambda contents: None
 
     def plan(self) -> SavePlan:
         replaces = check_target(self.file)
@@ -63,6 +66,7 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
 
     def apply(self, plan: SavePlan) -> BackupWritten:
         stored = generations.store(self.file, plan.contents, self.ask_passphrase(), self.keep)
+        self.on_written(plan.contents)
         return record_written(stored, plan.contents)
 
 
@@ -73,6 +77,30 @@ def record_written(stored: generations.StoredBackup, contents: Contents, pauses:
     """
     control_machine.record_revisions(contents)
     return BackupWritten(contents=contents, size=stored.path.stat().st_size, stored=stored, pauses=pauses)
+
+
+def record_on_hosts(context: ClusterReader, contents: Contents) -> None:
+    """Store the time of a complete backup on the hosts. A failure is only a warning, because the backup is good."""
+    backups = context.cluster.backups
+    if not backups.every or contents.unsaved:
+        return
+    if backups.require_volumes and instances.find_omitted_volumes(contents):
+        context.events.warn(
+            "This backup lacks volumes, so it does not count for `backups.every`. "
+            "Add --volumes, or set `backups.require_volumes: false`"
+        )
+        return
+
+    def write_time(host: Host) -> None:
+        connection, script = run.connection(host), last_backup.WRITE_SCRIPT
+        if run_command(connection, host.name, script, lambda line: None, joined=True, timeout=60).status == 0:
+            missed.remove(host.name)
+
+    with context.on(*last_backup.list_keepers(context.cluster)).open_run() as run:
+        missed = [host.name for host in run.hosts]
+        run.on_hosts("backup", run.hosts, write_time, shown=False)
+    if missed:
+        context.events.warn(f"The backup's time could not be recorded on {', '.join(missed)}. Next: mesosctl doctor")
 
 
 def collect(

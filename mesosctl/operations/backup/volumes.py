@@ -25,7 +25,7 @@ from mesosctl.operations.backup import generations, instances, partial, trees
 from mesosctl.operations.backup.contents import Contents, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.instances import OwnedVolume
 from mesosctl.operations.backup.partial import Gap
-from mesosctl.operations.backup.saving import BackupWritten, SavePlan, record_written
+from mesosctl.operations.backup.saving import BackupWritten, SavePlan, record_on_hosts, record_written
 from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation
 from mesosctl.operations.context import ClusterReader, ClusterWriter
@@ -288,13 +288,14 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             )
             raise
         self.written = record_written(stored, contents, reader.pauses)
+        record_on_hosts(context, contents)
 
         if restart_error is None:
             try:
                 reader.await_return()
             except InstanceNotBack as error:
                 restart_error = error
-        # A partial backup must be an error, because a scheduled backup is monitored only by its exit code.
+        # A partial backup must be an error, because a scheduled backup may be monitored only by its exit code.
         if restart_error or contents.unsaved:
             raise partial.build_error(self.written, restart_error)
         return self.written

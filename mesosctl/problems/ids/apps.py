@@ -165,6 +165,12 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "backup-overdue",
+        meaning="No complete backup was made as recently as `backups.every` demands. Partial backups do not count.",
+        advice="Run your [scheduled backup](../recovery.md#back-up-every-night) by hand, and read its messages.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "secrets-off",
         meaning="An app cannot start, because it needs a secret and the cluster has secrets turned off.",
         advice="Set `marathon.secrets: true` in the inventory, and run `mesosctl bootstrap`.",

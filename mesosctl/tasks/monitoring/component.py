@@ -21,7 +21,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
-from mesosctl.tasks.monitoring import access, alertmanager, configuration, programs
+from mesosctl.tasks.monitoring import access, alertmanager, configuration, last_backup, programs
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
@@ -231,6 +231,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
             for software in (programs.SERVER, programs.EXPORTER, programs.ALERTMANAGER)
         ),
         *(Directory(path=path) for path in (configuration.FOLDER, alertmanager.FOLDER, programs.TEXTFILES)),
+        last_backup.REMOVAL,
     ]
 
 

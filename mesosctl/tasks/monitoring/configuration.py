@@ -96,6 +96,7 @@ class Rules(NamedTuple):
     least_free_bytes: int
     notice_days: int
     """An alert fires this many days before a certificate expires."""
+    backup_overdue_seconds: int
     sends_alerts: bool
     """Whether the inventory lists receivers for alerts."""
     workload_alerts: tuple[WorkloadAlert, ...]
@@ -248,6 +249,7 @@ def _make_rule_values(cluster: Cluster) -> Rules:
         bundled=int(cluster.can(Capability.PROMETHEUS_METRICS)),
         least_free_bytes=LEAST_FREE_MB * 10**6,
         notice_days=WARNING_PERIOD.days,
+        backup_overdue_seconds=cluster.backups.overdue_seconds,
         sends_alerts=cluster.settings(Monitoring).alerts.has_receivers,
         workload_alerts=WORKLOAD_ALERTS if has_workload_metrics else (),
     )

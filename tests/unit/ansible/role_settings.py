@@ -50,7 +50,7 @@ READ_BY = {
     "marathon": f"{_OF_MESOS} java marathon tasks.pull_latest tasks.volume_grace_period",
     "mesos_ingress": f"{_OF_BALANCERS} optional_roles ingress ssh.port monitoring.node_port",
     "monitoring": "defaults secure bundle hardening.protect_monitoring monitoring mesos.master.port mesos.agent.port "
-    "marathon.port",
+    "marathon.port backups.every",
 }
 """The paths of the keys of `mesosctl_cluster`. A section stands for all of its keys."""
 # These roles write the host's identity file, which records whether the cluster has operator keys.
