@@ -121,7 +121,7 @@ def backup(
     \b
     Examples:
       mesosctl backup cluster.backup
-      mesosctl backup cluster.backup --volumes --keep 7 --passphrase env:PASSPHRASE
+      mesosctl backup cluster.backup --volumes --keep 7 --passphrase env:PHRASE
       mesosctl backup cluster.backup --check
     """
     # The selection lists the apps and groups whose volumes are saved. The root group `/` contains all apps.

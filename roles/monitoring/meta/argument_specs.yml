@@ -59,6 +59,14 @@ argument_specs:
                 type: bool
                 description: 'Give the SSH user a permanent key. Default: yes, unless a new cluster''s login
                   used a certificate, Kerberos or a code.'
+          backups:
+            type: dict
+            description: When a backup is overdue.
+            options:
+              every:
+                type: str
+                description: 'How often you run C(mesosctl backup). An overdue backup raises an alert, and
+                  a warning in C(doctor). Example: C(24hrs).'
           bundle:
             type: str
             description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
