@@ -68,14 +68,11 @@ test: lint-style  ## The same for everybody: ruff, mypy, the unit tests, and one
 
 # The app comes first, because it leaves a core idle, which mypy can use.
 app-and-unit: $(VENV)/.dev
-	$(BIN)/pytest --quiet --assert=plain --junitxml $(REPORTS)/app.xml $(ONE_APP)
+	$(BIN)/pytest --quiet --junitxml $(REPORTS)/app.xml $(ONE_APP)
 	@$(MAKE) --no-print-directory unit
 
-# Every worker would spend more than half of its start on rewriting assertions, which serves only to explain a failure.
-# So a failed test is run again for that explanation. The target fails whatever the second result is.
 unit: $(VENV)/.dev  ## The unit tests that need nothing of the machine
-	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --assert=plain --junitxml $(REPORTS)/unit.xml || \
-		{ $(UNIT_TESTS) --quiet -m 'not needs and not slow' --last-failed --last-failed-no-failures=none; exit 1; }
+	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --junitxml $(REPORTS)/unit.xml
 
 unit-newest: newest  ## The same on the newest Python
 	PYTHONHASHSEED=0 $(NEWEST)/bin/pytest --quiet tests/unit -n $(or $(WORKERS),auto) -m 'not needs and not slow' \
@@ -86,6 +83,7 @@ unit-with-needs: $(VENV)/.ready
 	$(UNIT_TESTS) --quiet -m 'needs and not slow' --junitxml $(REPORTS)/unit-with-needs.xml
 
 # The tests on loopback mostly wait for other programs, so there are more workers than cores.
+test-programs: export MESOSCTL_TESTS_ALL_CASES = 1
 test-programs: $(if $(HOSTS_NEED),,system) compiled  ## ansible-lint, the manual's site, what needs root or programs, and the README's cluster
 	@$(MAKE) --no-print-directory --jobs=2 --output-sync lint-roles unit-with-needs docs
 	$(PYTEST) -n 4 -m 'not hosts and not slow' --junitxml $(REPORTS)/loopback.xml --ignore tests/unit --ignore $(ONE_APP) tests
@@ -100,6 +98,7 @@ test-hosts: system compiled newest  ## What can lose data or quorum, on real hos
 	@$(LEFT_OUT) $(REPORTS)/hosts.xml $(REPORTS)/browser.xml
 
 # It continues where a run of the same commit stopped. AGAIN=1, as in CI, also runs what has passed.
+test-slow: export MESOSCTL_TESTS_ALL_CASES = 1
 test-slow: export MESOSCTL_TESTS_NEWEST_PYTHON = $(abspath $(VENV))/python-latest/bin/python
 test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/helpers/tiers/slow_parts.py for some of it
 	sh tests/helpers/tiers/install-system-packages.sh $(FOR_HOSTS) btrfs-progs createrepo-c dnf docker-registry golang-go gpg \

@@ -14,6 +14,7 @@ from mesosctl import lab
 from mesosctl.cli import GC_THRESHOLD
 from mesosctl.lab import ImageKind, Lab, Release, UserImage
 from mesosctl.lab.state import lab_state
+from tests.helpers.cases import limit_cases
 from tests.helpers.sites import bystanders
 from tests.helpers.tiers import needs, slow_parts
 
@@ -32,7 +33,11 @@ pytest.register_assert_rewrite("tests.cluster", "tests.integration")  # their he
 CHANCE = bool(os.environ.get("MESOSCTL_TESTS_BY_CHANCE"))
 """Whether generated cases are new ones each time (`make fuzz`). A change is judged by the same ones as the last."""
 hypothesis.settings.register_profile(
-    "mesosctl", deadline=None, derandomize=not CHANCE, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+    "mesosctl",
+    max_examples=limit_cases(100),
+    deadline=None,
+    derandomize=not CHANCE,
+    suppress_health_check=[hypothesis.HealthCheck.too_slow],
 )
 hypothesis.settings.load_profile("mesosctl")
 if not CHANCE:

@@ -15,9 +15,10 @@ from hypothesis import strategies as st
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Role
 from mesosctl.problems import Severity
+from tests.helpers.cases import limit_cases
 from tests.helpers.repository.inventory_reference import every_key
 
-MANY = settings(max_examples=400, deadline=None, suppress_health_check=list(HealthCheck))
+MANY = settings(max_examples=limit_cases(400), deadline=None, suppress_health_check=list(HealthCheck))
 SECRET = "hunter2SESAME"
 EXAMPLE = every_key()
 LINES = EXAMPLE.splitlines()

@@ -16,6 +16,7 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.marathon_api import Api, api_test, serving
 from tests.unit.marathon.samples import CHANGES
 
@@ -252,7 +253,7 @@ async def deployed(api: Api) -> None:
         assert not marathon.deployments or app.healthChecks or app.readinessChecks, "Checks take their time"
 
 
-@settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=limit_cases(100), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(raw=definitions())
 @example(raw={"id": "/tried", "cmd": "sleep 1", "healthChecks": [{"protocol": "HTTP", "path": ""}]})
 def test_any_definition_is_refused_or_reads_back(running: Check, raw: Json) -> None:
@@ -274,7 +275,7 @@ def test_any_definition_is_refused_or_reads_back(running: Check, raw: Json) -> N
     running(check)
 
 
-@settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=limit_cases(40), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     apps=st.lists(definitions(), max_size=2),
     more=some(
@@ -304,7 +305,7 @@ def test_groups(running: Check, apps: list[Json], more: Json) -> None:
     running(check)
 
 
-@settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=limit_cases(40), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(body=JUNK, target=st.sampled_from(CHANGES))
 def test_no_json_body_causes_a_server_error(running: Check, body: Any, target: tuple[str, str]) -> None:
     async def check(api: Api) -> None:

@@ -42,6 +42,7 @@ from mesosctl.shared.marathon_model import (
     validate_group,
     validate_pod,
 )
+from tests.helpers.cases import limit_cases
 
 NGINX: dict[str, Any] = {
     "id": "nginx",
@@ -228,7 +229,7 @@ NEW = some(
 APP = OLD | OLDER | NEW
 
 
-@settings(deadline=None, max_examples=300)
+@settings(deadline=None, max_examples=limit_cases(300))
 @given(APP)
 def test_what_is_accepted_reads_back_and_what_is_refused_says_where(raw: dict[str, Any]) -> None:
     try:
@@ -248,7 +249,7 @@ def test_what_is_accepted_reads_back_and_what_is_refused_says_where(raw: dict[st
     assert update_app(app, {}) == app
 
 
-@settings(deadline=None, max_examples=150)
+@settings(deadline=None, max_examples=limit_cases(150))
 @given(APP, APP)
 def test_every_update_is_taken_or_refused(old: dict[str, Any], new: dict[str, Any]) -> None:
     try:
@@ -259,7 +260,7 @@ def test_every_update_is_taken_or_refused(old: dict[str, Any], new: dict[str, An
     assert (app.network == "host") == (app.portDefinitions is not None)
 
 
-@settings(deadline=None, max_examples=150)
+@settings(deadline=None, max_examples=limit_cases(150))
 @given(st.dictionaries(st.sampled_from(sorted({*App.__struct_fields__, *Pod.__struct_fields__, "groups"})), VALUES))
 def test_nothing_but_a_refusal_comes_of_nonsense(raw: dict[str, Any]) -> None:
     for read in (

@@ -25,6 +25,7 @@ from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.edits import split_into_requests
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.preview import preview_change
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.marathon_api import Api, serving
 from tests.unit.marathon.logins import Run, app, ask, flags, pod, run
 from tests.unit.marathon.previews import LABELS, SERVICES, Json, previewed, web
@@ -412,7 +413,7 @@ async def _real_run(api: Api, login: str, change: Change) -> int | None:
     return None
 
 
-@settings(max_examples=60, suppress_health_check=list(HealthCheck))
+@settings(max_examples=limit_cases(60), suppress_health_check=list(HealthCheck))
 @given(login=st.sampled_from(["admin", "deploy"]), change=_CHANGES)
 def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, change: Change) -> None:
     async def test() -> None:

@@ -13,6 +13,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.allocation import Small, framework_info, sum_allocated
 from tests.helpers.runtime.reservations import push_reservation
 
@@ -246,7 +247,7 @@ class Life(RuleBasedStateMachine):
 
 
 TestLife = Life.TestCase
-TestLife.settings = settings(max_examples=100, stateful_step_count=40, deadline=None)
+TestLife.settings = settings(max_examples=limit_cases(100), stateful_step_count=40, deadline=None)
 
 
 @given(

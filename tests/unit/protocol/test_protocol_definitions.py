@@ -17,6 +17,7 @@ from mesosctl.runtime.protocol import agent, executor, master, operator, schedul
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.tolerant import from_json
 from mesosctl.runtime.protocol.wire import Field, WireEnum, WireMessage, fields
+from tests.helpers.cases import limit_cases
 from tests.helpers.recordings.mesos_golden import FOLDER
 
 ROOTS = (
@@ -250,7 +251,7 @@ instances = st.composite(draw_message)
 
 
 @each_root
-@settings(max_examples=25, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=limit_cases(25), deadline=None, suppress_health_check=list(HealthCheck))
 @given(data=st.data())
 def test_messages_survive_both_encodings(root: type[WireMessage], data: st.DataObject) -> None:
     message = data.draw(instances(root))

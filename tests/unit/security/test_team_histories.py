@@ -18,6 +18,7 @@ from mesosctl.security import vault
 from mesosctl.security.vault_merge import is_at_least_as_new
 from mesosctl.tasks.record.revision import PASSWORDS
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 from tests.helpers.toolkit.team import CONF, SERVERS, Team, inventory
 
 machines = st.integers(0, 2)
@@ -154,7 +155,7 @@ def user_revision(files):
 
 TestSharedCluster = SharedCluster.TestCase
 TestSharedCluster.settings = settings(
-    max_examples=40 if CHANCE else 4,
+    max_examples=40 if CHANCE else limit_cases(4),
     stateful_step_count=25 if CHANCE else 8,
     phases=[Phase.generate],  # shrinking a history takes many minutes
     suppress_health_check=list(HealthCheck),

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 from mesosctl.shared.marathon_model import ModelError, remove
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS, TABLES, Implemented
 from tests.helpers import at_limits
+from tests.helpers.cases import limit_cases
 from tests.unit.marathon.fields import FORMS, VALUES, children, samples, with_field
 from tests.unit.simulation.small_cluster import LIMITS, SETTLE_SECONDS, small_cluster
 
@@ -120,7 +121,7 @@ def definitions(draw: st.DrawFn) -> tuple[str, Json]:
     return kind, {**job, "labels": fields.get("labels", {})}
 
 
-@settings(max_examples=EXAMPLES)
+@settings(max_examples=limit_cases(EXAMPLES))
 @given(definitions())
 def test_a_generated_definition_is_refused_or_survived(definition: tuple[str, Json]) -> None:
     event(f"{definition[0]} {'refused' if tasks_that_survive(*definition) is None else 'accepted'}")

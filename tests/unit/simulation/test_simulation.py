@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 import pytest
 
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 from tests.unit.simulation.mistakes import FIRST_SEED, MISTAKES, Mistake
 from tests.unit.simulation.run import run
 from tests.unit.simulation.world import SimulationError
@@ -20,7 +21,7 @@ from tests.unit.simulation.world import SimulationError
 _SEEDS = 1500
 _BATCH = 100
 _QUICK = 200
-"""So many seeds are tried by every run of the tests; the others are marked as slow."""
+"""So many seeds are tried in CI; the others are marked as slow."""
 _UNTIL_SEEN = 400
 
 
@@ -49,13 +50,13 @@ def test_seed() -> None:
     [pytest.param(first, marks=pytest.mark.slow if first >= _QUICK else ()) for first in range(0, _SEEDS, _BATCH)],
 )
 def test_clusters(first: int) -> None:
-    _run_all(range(first, first + _BATCH))
+    _run_all(range(first, first + limit_cases(_BATCH)))
 
 
 def test_further_clusters() -> None:
     first = random.SystemRandom().randrange(10**9) if CHANCE else _SEEDS
     print(f"Seeds from {first}")
-    _run_all(range(first, first + _BATCH // 2))
+    _run_all(range(first, first + limit_cases(_BATCH // 2)))
 
 
 @pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.__name__)

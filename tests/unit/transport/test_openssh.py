@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from mesosctl.errors import MesosctlError
 from mesosctl.transport.configuration import ssh_config
 from mesosctl.transport.configuration.ssh_config import NO_AGENT, Settings, SshConfiguration
+from tests.helpers.cases import limit_cases
 from tests.helpers.tiers import needs
 
 SSH = shutil.which("ssh")
@@ -153,7 +154,7 @@ LINES = [
 
 @pytest.mark.needs("ssh", needs.ROOT)  # our default login is root, that of ssh is the user
 @given(st.lists(st.sampled_from(LINES), min_size=1, max_size=9))
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=50)
+@settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=limit_cases(50))
 def test_any_lines_are_read_as_ssh_does(tmp_path: Path, lines: list[str]) -> None:
     file = written(tmp_path, "\n".join(lines) + "\n")
     expected = complete(said_by_ssh(file, "n1"))
