@@ -88,6 +88,10 @@ def _format_reassurance(engine: DockerFacts, survivors: str) -> str:
     if daemon_json.find_syntax_error(engine.settings) or explain_unavailable_live_restore(engine):
         return ":"
     note = f"note: {survivors} keep running while Docker restarts, including those that Mesos has not started"
+    # `hold_ports` can copy only the rules of iptables.
+    if daemon_json.parse(engine.settings).get("firewall-backend") == "nftables":
+        note += ", but with Docker's nftables backend their published ports refuse connections for a moment"
+        return f"echo {sh(note)}"
     return f'if [ "$w" = 0 ]; then echo {sh(note)}; fi'
 
 

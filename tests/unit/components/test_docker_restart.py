@@ -235,3 +235,10 @@ def test_when_a_restart_is_due(host: Host, dirty: str, due: bool) -> None:
     if dirty:
         (host.folder / "state/dirty" / dirty).touch()
         assert (host.run("due").returncode == 0) is due
+
+
+@pytest.mark.parametrize("backend", ["iptables", "nftables"])
+def test_only_the_nftables_backend_gets_a_warning_about_closed_ports(backend: str) -> None:
+    engine = replace(ENGINE, settings=f'{{"firewall-backend": "{backend}"}}')
+    resources = docker_restart.resources(replace(make_typical_facts("debian"), docker_engine=engine))
+    assert ("published ports refuse connections" in str(resources)) is (backend == "nftables")
