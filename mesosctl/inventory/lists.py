@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
+from mesosctl.errors import Severity
 from mesosctl.inventory.gateways import forwarded_name
 from mesosctl.inventory.spec_lists import LISTS, ROLES_ON_MASTERS
 from mesosctl.model import MarathonSettings, Mesos, Role, Zookeeper
@@ -60,6 +61,7 @@ def pop_mentions(values: dict[str, Any], reader: SettingsReader) -> list[Mention
         _apply_zookeeper_parts(mention, values, reader)
     mentions = [_without_service_port(mention, values, reader) for mention in mentions]
     _refuse_other_client_ports(mentions, reader)
+    _warn_of_zookeeper_url(mentions, reader)
     # If a list has errors, mark all hosts as unusable, so that later checks report no follow-up errors.
     if any(reader.is_invalid((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
@@ -207,6 +209,17 @@ def _refuse_other_client_ports(mentions: Sequence[Mention], reader: SettingsRead
         if port := server.entry.port:
             message = f"ZooKeeper does not listen on port {port}"
             reader.error(server.mark, message, expected=f"its port, or `zookeeper.client_port: {port}`")
+
+
+def _warn_of_zookeeper_url(mentions: Sequence[Mention], reader: SettingsReader) -> None:
+    """Warn if `zookeepers` is a zk:// address, which reads as if the cluster would only connect to that ensemble."""
+    if any(mention.role is Role.ZOOKEEPER and mention.entry.scheme for mention in mentions):
+        reader.report_at_path(
+            (LISTS[Role.ZOOKEEPER],),
+            "mesosctl installs and configures ZooKeeper on these hosts; it cannot just connect to an existing ensemble",
+            severity=Severity.WARNING,
+            expected="the hosts without zk:// if you want that, or no `zookeepers` for a new ensemble on the masters",
+        )
 
 
 def _merge_mentions(
