@@ -42,6 +42,7 @@ from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.firewall import site_services
+from mesosctl.tasks.marathon.gpus import describe_unused_gpus
 from mesosctl.tasks.record import cache, members
 from mesosctl.tasks.safety_checks import agents, authority, edition
 from mesosctl.tasks.safety_checks.check import SurveyedRun
@@ -246,6 +247,8 @@ def _announce_side_effects(context: ClusterReader, survey: SurveyedRun) -> None:
     _announce_new_members(context)
     if warning := describe_exposure(context):
         context.events.warn(warning)
+    if note := describe_unused_gpus(context.cluster):
+        context.events.warn(note)
     for problem in (
         *site_services.find_warnings(context.cluster, survey.facts),
         *authority.warn_of_postponed_work(context.cluster, context.facts),

@@ -39,6 +39,7 @@ MARATHON_FLAGS = (
     "task_user",
     "group_users",
     "mesos_user",
+    "enable_features",
 )
 """The flags of Marathon that the safety checks compare."""
 

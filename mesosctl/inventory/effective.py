@@ -21,6 +21,7 @@ from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import LITERAL, may_contain_secret
 from mesosctl.settings.section import Section
 from mesosctl.support.frozen import frozen
+from mesosctl.tasks.marathon import gpus
 
 _HIDDEN = "***"
 _JSON_FLAGS = ("docker_config", "executor_environment_variables")
@@ -69,6 +70,8 @@ def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, in
 
     `lines` has the line number of each key that the inventory sets, by the key's path, such as `("mesos", "quorum")`.
     """
+    marathon = dataclasses.replace(cluster.marathon, flags=gpus.complete_flags(cluster))
+    cluster = dataclasses.replace(cluster, marathon=marathon)
     listing = _Listing(cluster, lines)
     # The sections `monitoring` and `ingress` are not fields of the cluster, so `getattr` cannot find them.
     component_settings = {role: cluster.settings(section.model) for role, section in COMPONENT_SECTIONS.items()}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.errors import Severity
+from mesosctl.inventory.dropped_features import warn_of_dropped_features
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.cluster import LATEST_EDITION
 from mesosctl.settings.reader import SettingsReader
@@ -13,6 +14,7 @@ def warn_of_omissions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if any(finding.severity is Severity.ERROR for finding in reader.findings):
         return
     _warn_of_missing_passwords(cluster, reader)
+    warn_of_dropped_features(cluster, reader)
     _warn_of_missing_https_proxy(cluster, reader)
 
 

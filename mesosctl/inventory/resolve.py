@@ -20,6 +20,7 @@ from dataclasses import fields
 from mesosctl.facts import Facts
 from mesosctl.inventory.edition_choice import choose_edition
 from mesosctl.model import Cluster, DeclaredCluster
+from mesosctl.tasks.marathon.gpus import choose_gpu_policy
 from mesosctl.tasks.network.addresses import forget_addresses_of_former_members, resolve_addresses
 from mesosctl.tasks.network.ssh_ports import resolve_ssh_ports
 from mesosctl.tasks.optional_roles import drop_unsupported_roles
@@ -70,6 +71,9 @@ def resolve_cluster(
     # hosts to the record. The files list hosts by address, so this step must follow `resolve_addresses`.
     cluster = add_unrecorded_members(cluster, facts)
     cluster = forget_addresses_of_former_members(cluster)
+
+    # This choice is a part of the record too, and depends on all of its members.
+    cluster = choose_gpu_policy(cluster, facts, declared.record)
 
     if not refresh_only:
         cluster = resolve_ssh_ports(cluster, facts)

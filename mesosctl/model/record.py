@@ -154,6 +154,8 @@ class Record:
 
     None means that no choice was recorded, or that an earlier release has dropped it.
     """
+    marathon_uses_gpus: bool | None = None
+    """Whether Marathon asks for agents with GPUs, or None if that is undecided; see `tasks/marathon/gpus.py`."""
 
     @property
     def routes(self) -> set[str]:
@@ -230,9 +232,10 @@ def format_record(record: Record) -> str:
     import msgspec
 
     fields = msgspec.to_builtins(record, order="deterministic")
-    # A record without this choice keeps the text that earlier releases write.
-    if record.has_operator_keys is None:
-        del fields["has_operator_keys"]
+    # A record without these choices keeps the text that earlier releases write.
+    for choice in ("has_operator_keys", "marathon_uses_gpus"):
+        if fields[choice] is None:
+            del fields[choice]
     return msgspec.json.encode(fields).decode()
 
 

@@ -44,6 +44,7 @@ from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
+from mesosctl.tasks.marathon import gpus
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
@@ -236,7 +237,8 @@ def _survey_hosts(
     # could reveal that the cluster already exists, so all hosts are asked before either decision.
     creates_secrets = cluster.vault and not authority.has_secrets(cluster)
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
-    other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server]
+    gpu_agents = gpus.find_agents_to_ask(cluster)
+    other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server or host.name in gpu_agents]
 
     # The operation may declare some hosts as lost, which means that they must not be contacted.
     lost_hosts = operation.list_lost_hosts()

@@ -149,8 +149,8 @@ DISK_MEANING = (
     "`disk/du` and the flag `--enforce_container_disk_quota`."
 )
 GPUS_MEANING = (
-    "The number of GPUs to reserve. Marathon needs `--enable_features gpu_resources` for it, and with the bundled "
-    "agent the task cannot have an image."
+    "The number of GPUs to reserve. Declare an agent's GPUs in the inventory, as in `resources: {gpus: 2}`. The "
+    "bundled agent counts GPUs but does not isolate them, and the task cannot have an image."
 )
 
 PERSISTENT_MEANING = (

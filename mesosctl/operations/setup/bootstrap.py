@@ -32,6 +32,7 @@ from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.firewall import open_cluster, site_services
+from mesosctl.tasks.marathon.gpus import describe_unused_gpus
 from mesosctl.tasks.network.hosts_file import has_line
 from mesosctl.tasks.safety_checks import authority, edition, state_folder
 from mesosctl.tasks.safety_checks.identity import CLUSTER_NAME
@@ -292,6 +293,9 @@ def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
 
     _warn_of_unknown_names(context)
     operator_key.announce_missing_key(context)
+
+    if note := describe_unused_gpus(cluster):
+        events.warn(f"note: {note}")
 
     if plan.lost_data:
         events.warn(f"warning: {plan.lost_data.text}. bootstrap will not bring back the apps' definitions")

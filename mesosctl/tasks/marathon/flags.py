@@ -11,7 +11,7 @@ from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.model.distribution import MesosKind
 from mesosctl.settings.flag_values import parse_duration_seconds
 from mesosctl.tasks.common import configuration_directory, zookeeper_url
-from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.marathon import gpus, secret_keys
 from mesosctl.tasks.mesos import logins, patience, task_user
 from mesosctl.tasks.mesos.configuration import list_extra_marathon_logins
 from mesosctl.tasks.mesos.flags import browser_flags, first_master_endpoint, limit_flags, login_flags
@@ -34,8 +34,8 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
-        if "marathon.flags.enable_features" in cluster.origins.edition:
-            del flags["enable_features"]
+        if gpus.KEY not in cluster.origins.overridden:
+            flags.pop("enable_features", None)
 
     # The bundled Marathon must be told if the masters are Apache's.
     if is_bundled and cluster.mesos_kind is not MesosKind.BUNDLED:
@@ -78,4 +78,4 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     # In `flags`, an empty value means "not set", so those flags are dropped. A switch always has an empty value, so the
     # switches have a separate dict.
     with_values = {flag: value for flag, value in flags.items() if value}
-    return {**with_values, **switches, **cluster.marathon.flags}
+    return {**with_values, **switches, **gpus.complete_flags(cluster)}
