@@ -70,7 +70,8 @@ def _list_needed_packages(cluster: Cluster, host: Host, facts: Facts) -> list[st
     first_stage = tasks.STAGES.index(tasks.get_stage("packages"))
     for stage in tasks.STAGES[first_stage:]:
         for resource in tasks.resources_of(stage, cluster, host, facts):
-            if isinstance(resource, Packages):
+            # The inventory's own packages may come from such a repository too.
+            if isinstance(resource, Packages) and not resource.belongs_to_site:
                 names.update(resource.names)
 
     names -= set(docker.list_engine_packages("docker", facts)) - set(docker.list_needed_kernel_packages(cluster, facts))

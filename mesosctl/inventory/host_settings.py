@@ -28,7 +28,7 @@ from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.section import Overrides, Section
 
 KEY = "host_settings"
-_KEYS_FOR_ANY_ROLE = ("zone", "region")
+_KEYS_FOR_ANY_ROLE = ("zone", "region", "packages")
 _CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acls|logins|jwt_secret_key")
 """Matches the flags for TLS and authentication.
 
@@ -182,8 +182,10 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
         in_layer: dict[KeyPath, Any] = {}
         for entry_path, values in layer.items():
             for setting, value in _flatten_settings(values):
-                is_conflict = in_layer.setdefault(setting, value) != value
-                if is_conflict:
+                if setting == ("packages",):
+                    # The packages of all entries add up, so they never conflict.
+                    settings["packages"] = tuple(dict.fromkeys((*settings.get("packages", ()), *value)))
+                elif in_layer.setdefault(setting, value) != value:
                     reader.report_at_path(
                         (*entry_path, *setting),
                         f"`{host.name}` already has another `{'.'.join(setting)}` from `{'.'.join(origins[setting])}`",

@@ -150,6 +150,12 @@ class DeclaredCluster:
         TaskPorts(), Section(TaskPorts), "Who may connect to the ports that the agents offer to tasks."
     )
     hosts_file: bool = setting(True, BOOLEAN, "Write the names of all hosts into /etc/hosts.")
+    packages: tuple[str, ...] = setting(
+        (),
+        ListOf(form.PACKAGE_NAME, example="nfs-common"),
+        "Further OS packages for every host. mesosctl never uninstalls them.",
+        example="[nfs-common]",
+    )
     unmanaged_files: tuple[str, ...] = setting(
         (),
         ListOf(UnmanageablePath(), example=DAEMON_JSON),
@@ -287,6 +293,10 @@ class DeclaredCluster:
             flags={**general.flags, **host.flags},
             disks=general.disks if host.disks is None else host.disks,
         )
+
+    def list_packages(self, host: Host) -> tuple[str, ...]:
+        """Return the OS packages that the inventory lists for a host: the cluster's, and then its own."""
+        return tuple(dict.fromkeys((*self.packages, *host.packages)))
 
     def settings(self, section: type[Settings]) -> Settings:
         """Return the values of a section that is declared outside this package, such as `Ingress`, or its defaults."""

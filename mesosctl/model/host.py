@@ -107,6 +107,12 @@ class Host:
     region: str | None = setting(
         None, form.WORD, "The host's region. Apps can choose a region with the constraint `@region`.", example="fra"
     )
+    packages: tuple[str, ...] = setting(
+        (),
+        ListOf(form.PACKAGE_NAME, example="nfs-common"),
+        "OS packages for this host, in addition to the top-level `packages` and those of its sets.",
+        example="[nfs-common]",
+    )
     attributes: Mapping[str, str] = setting(
         EMPTY_MAPPING,
         MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE),

@@ -70,7 +70,7 @@ manage() {
 # Fails if the package manager cannot tell.
 rehearse() {
 	case $1 in
-	apt) _told=$(apt-get $(source_options apt) -s -q "$2" --no-install-recommends $3 2>&1) || return 1 ;;
+	apt) _told=$(apt-get $(source_options apt) -o APT::Cmd::Pattern-Only=1 -s -q "$2" --no-install-recommends $3 2>&1) || return 1 ;;
 	*)
 		# it waits for another one that is at work
 		_told=$(timeout 120 "$1" $(source_options "$1") -C --assumeno "$2" $3 2>&1)
@@ -189,7 +189,8 @@ add_packages() {
 	with_working_sources "$1" apt_add "$@"
 }
 
-# apt_add INDEX MANAGER NAMES SPARED: one attempt of `add_packages` with apt.
+# apt_add INDEX MANAGER NAMES SPARED: one attempt of `add_packages` with apt. Without Pattern-Only, apt takes an unknown
+# name such as python3.1 for a regular expression, and installs all that match.
 apt_add() {
 	_only=--no-remove
 	if [ -n "$4" ]; then
@@ -198,7 +199,7 @@ apt_add() {
 			case " $4 " in *" $_name "*) ;; *) _only=--no-remove ;; esac
 		done
 	fi
-	patiently "$1" manage apt install --no-install-recommends $_only $3
+	patiently "$1" manage apt -o APT::Cmd::Pattern-Only=1 install --no-install-recommends $_only $3
 }
 
 # not_added INDEX MANAGER NAMES: fails because packages could not be installed, and says why.
@@ -258,6 +259,30 @@ say_installed() {
 	if [ -n "$_new" ]; then say "$1" changed "install$_new"; else say "$1" ok; fi
 }
 
+# prepare_installation INDEX MANAGER: gets apt ready. Sets _fresh to 0 if its lists may be outdated.
+prepare_installation() {
+	_fresh=1 _warned=
+	if [ "$2" = apt ]; then
+		mend "$1"
+		if [ -n "${local_source:-}" ]; then
+			: # its lists are there
+		elif [ -e $S/dirty/apt-lists ] || [ -z "$(ls /var/lib/apt/lists/*Packages* 2>/dev/null)" ]; then
+			apt_update "$1"
+			rm -f $S/dirty/apt-lists
+		else
+			_fresh=0
+		fi
+	fi
+}
+
+# add_or_fail INDEX MANAGER NAMES SPARED: `add_packages`, with a second attempt after updating outdated lists.
+add_or_fail() {
+	add_packages "$@" && return
+	[ "$_fresh$_late" = 0 ] || not_added "$@"
+	apt_update "$1"
+	add_packages "$@" || not_added "$@"
+}
+
 # packages INDEX MANAGER NAMES SPARED NOTIFY [LATER_NAMES NOTIFY]…: SPARED are the packages that may go for it. If it
 # fails together with those of later resources, it is tried alone, so that the right resource gets the error.
 packages() {
@@ -272,25 +297,10 @@ packages() {
 		return
 	fi
 	say "$1" begin
-	_fresh=1 _warned=
-	if [ "$2" = apt ]; then
-		mend "$1"
-		if [ -n "${local_source:-}" ]; then
-			: # its lists are there
-		elif [ -e $S/dirty/apt-lists ] || [ -z "$(ls /var/lib/apt/lists/*Packages* 2>/dev/null)" ]; then
-			apt_update "$1"
-			rm -f $S/dirty/apt-lists
-		else
-			_fresh=0
-		fi
-	fi
+	prepare_installation "$1" "$2"
 	for _name in $_need; do record "package $_name" || unwritten "$1" $S/manifest; done
 	find_companions "$@"
-	if ! add_with_companions "$1" "$2" "$_need" "$4" && ! add_packages "$1" "$2" "$_need" "$4"; then
-		[ "$_fresh$_late" = 0 ] || not_added "$1" "$2" "$_need"
-		apt_update "$1"
-		add_packages "$1" "$2" "$_need" "$4" || not_added "$1" "$2" "$_need"
-	fi
+	add_with_companions "$1" "$2" "$_need" "$4" || add_or_fail "$1" "$2" "$_need" "$4"
 	say "$1" changed "install $_need"
 }
 
@@ -404,27 +414,30 @@ forget_lines() {
 	END
 }
 
-# unpackages INDEX MANAGER NAMES: removes what was installed here, unless the site has enabled its service, or other
-# packages need it.
+# unpackages INDEX MANAGER NAMES: removes what was installed here, unless the inventory has listed it, the site has
+# enabled its service, or other packages need it.
 unpackages() {
 	_gone=
 	for _name in $3; do
 		_notes=$(notes_on "$2" "$_name")
 		[ -n "$_notes" ] || continue
-		if find_site_unit "$2" "${_name%%=*}"; then
+		if recorded "site-package ${_name%%=*}"; then
+			say "$1" note "${_name%%=*} stays installed, because the inventory has listed it"
+		elif find_site_unit "$2" "${_name%%=*}"; then
 			say "$1" note "${_name%%=*} stays installed, because $site_unit has been enabled since mesosctl installed it"
-			# The package is the site's from now on.
-			if writes "$1"; then forget_lines "$1" "$_notes"; fi
 		else
 			_gone="$_gone $_name"
+			continue
 		fi
+		# The package is the site's from now on.
+		if writes "$1"; then forget_lines "$1" "$_notes"; fi
 	done
 	if [ -z "$_gone" ]; then say "$1" ok; return; fi
 
 	_names=$(printf '%s ' $(printf '%s\n' $_gone | cut -d = -f 1))
 	_others= _in_use=
 	for _name in $(removals "$2" remove "$_names"); do
-		if find_site_unit "$2" "$_name"; then _in_use="$_in_use $_name"
+		if recorded "site-package $_name" || find_site_unit "$2" "$_name"; then _in_use="$_in_use $_name"
 		elif [ -z "$(notes_on "$2" "$_name")" ]; then _others="$_others $_name"
 		fi
 	done

@@ -63,6 +63,7 @@ PRELUDE_FILES = (
     "file_checks",
     "package_locks",
     "packages",
+    "site_packages",
     "updates",
     "unmanaged_servers",
     "services",
@@ -375,7 +376,7 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
                 yield _compile_command(resource, index, variable_by_definitions)
                 continue
             early_packages = ""
-            if isinstance(resource, Packages):
+            if isinstance(resource, Packages) and not resource.belongs_to_site:
                 early_packages = _compile_early_packages(resource, resources[index + 1 :])
             yield _add_step_variables(resource, f"{_compile_apply(resource, index)}{early_packages}\n")
 
@@ -737,13 +738,16 @@ def _(item: Account, index: int) -> str:
 @_compile_apply.register
 def _(item: Packages, index: int) -> str:
     local = f"local_source={_q(item.local_source)}; " if item.local_source else ""
+    if item.belongs_to_site:
+        return f"{_format_exports(item)}{local}site_packages {index} {_quote_words(item.manager, ' '.join(item.names))}"
     words = _quote_words(item.manager, " ".join(item.names), " ".join(item.may_remove), _format_notified(item))
     return f"{_format_exports(item)}{local}packages {index} {words}"
 
 
 @_compile_revert.register
 def _(item: Packages, index: int) -> str:
-    return f"unpackages {index} {_quote_words(item.manager, ' '.join(item.names))}"
+    function = "keep_site_packages" if item.belongs_to_site else "unpackages"
+    return f"{function} {index} {_quote_words(item.manager, ' '.join(item.names))}"
 
 
 @_compile_apply.register

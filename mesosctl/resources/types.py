@@ -240,11 +240,14 @@ class Packages(Resource):
 
     Set this only if the packages depend on none of the resources before them in the list.
     """
+    belongs_to_site: bool = False
+    """Whether the inventory lists these packages. No revert removes them, and `may_remove` does not apply."""
     purpose: Purpose | None = field(default=Purpose(Topic.SOFTWARE), compare=False)
 
     @property
     def id(self) -> str:
-        return f"packages {' '.join(self.names)}"
+        kind = "extra packages" if self.belongs_to_site else "packages"
+        return f"{kind} {' '.join(self.names)}"
 
 
 @frozen(kw_only=True)

@@ -80,7 +80,7 @@ STAGES: tuple[Stage, ...] = (
         "Software",
         (
             *("balancers", "tools", "docker_repository", "docker", "java", "socat", "zookeeper_package"),
-            *("mesos_package", "task_ports"),
+            *("mesos_package", "task_ports", "extra_packages"),
         ),
     ),
     Stage(
@@ -112,6 +112,7 @@ MODULES = {
     "balancers": "packages.balancers",
     "docker": "docker.engine",
     "docker_repository": "docker.repository",
+    "extra_packages": "packages.extra",
     "firewall": "firewall.opening",
     "firewall_cleanup": "firewall.closing",
     "hosts_file": "network.hosts_file",

@@ -82,6 +82,7 @@ PURPOSE_BY_COMPONENT = {
     "zookeeper_package": _describe_installation("ZooKeeper"),
     "mesos_package": _describe_installation("Mesos and Marathon"),
     "task_ports": _FIREWALL,
+    "extra_packages": _describe_installation("the inventory's packages"),
     "identity": Purpose(
         Topic.CLUSTER, "record which cluster the host belongs to", "delete the host's membership", brief=UNMENTIONED
     ),

@@ -300,9 +300,14 @@ def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
     assert cluster.changed("bootstrap", "--yes") == []
 
 
-def test_reset_leaves_nothing(cluster: Cluster, before: str) -> None:
+def test_reset_leaves_only_the_packages_that_the_inventory_has_listed(cluster: Cluster, before: str) -> None:
+    listed = ["chrony", "container-selinux", "socat"]  # a new one, a dependency of Docker, and one of mesosctl's
+    cluster.edit(lambda document: document.update(packages=listed))
+    cluster.mesosctl("bootstrap", "--yes", "--limit", "packages")
+    cluster.edit(lambda document: document.update(packages=["unbound"]))
+
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
-    assert packages(cluster) == []
+    assert packages(cluster) == [*listed, "unbound"]
     assert kept(cluster) == before
     left = cluster.sh("h1", "ls -d /usr/bin/docker /usr/bin/java /opt/* /etc/systemd/system/*mesos* 2>/dev/null || :")
     assert [path for path in left.split() if "bystander" not in path] == []

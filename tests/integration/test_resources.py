@@ -8,6 +8,7 @@ from __future__ import annotations
 import dataclasses
 import hashlib
 import io
+import itertools
 import subprocess
 import tarfile
 import time
@@ -672,7 +673,7 @@ END
 package ours 'Conflicts: theirs'
 package theirs 'Section: misc'
 package needy 'Depends: ours'
-package other 'Section: misc'
+package other 'Provides: virtual (= 1)'
 echo 'deb [trusted=yes] file:/srv/t/packages ./' >/etc/apt/sources.list
 apt-get update
 """
@@ -690,6 +691,32 @@ def source(box: Box) -> Iterator[None]:
 
 OURS = Packages(names=("ours",), manager="apt")
 STATUS = "dpkg-query -W -f '${db:Status-Status}'"
+
+
+def listed(*names: str) -> Packages:
+    return Packages(names=names, manager="apt", belongs_to_site=True)
+
+
+@ONE_SHELL
+def test_a_listed_package_removes_nothing_and_needs_its_exact_name(box: Box, source: None) -> None:
+    assert box.statuses([listed("theirs", "virtual")], APPLY) == ["changed"]
+    assert box.statuses([listed("theirs", "virtual")], PLAN) == ["ok"]
+    for name, message in (("ours", "would remove other packages, theirs"), ("othe.", "Unable to locate package othe.")):
+        failed = box.run([dataclasses.replace(listed(name), may_remove=("theirs",))], APPLY).failed
+        assert failed
+        assert message in failed.message
+
+
+@pytest.mark.slow
+@ONE_SHELL
+@pytest.mark.parametrize(("own_name", "listed_name"), list(itertools.product(("ours", "needy"), repeat=2)))
+def test_a_listed_package_stays_in_every_order(box: Box, source: None, own_name: str, listed_name: str) -> None:
+    own = Packages(names=(own_name,), manager="apt")
+    for steps in itertools.permutations([(own, APPLY), (listed(listed_name), APPLY), (own, REVERT)]):
+        for resource, mode in (*steps, (own, REVERT)):
+            box.statuses([resource], mode)
+        assert box.sh(f"{STATUS} {listed_name}; apt-mark showauto {listed_name}") == "installed", steps
+        box.sh("apt-get -y purge needy ours; rm -r /var/lib/mesosctl")
 
 
 @ONE_SHELL

@@ -55,6 +55,7 @@ Dir::State::status "{root}/var/lib/dpkg/status";
 APT::Architecture "{architecture}";
 APT::Architectures {{ "{architecture}"; }};
 APT::Install-Recommends "false";
+APT::Cmd::Pattern-Only "true";
 APT::Update::Error-Mode "any";
 APT::Sandbox::User "root";
 Acquire::Languages "none";

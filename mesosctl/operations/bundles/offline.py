@@ -467,7 +467,13 @@ class _Index:
 
         missing = {name for names in answer.all("missing") for name in names.split()}
         files = [file for name in dict.fromkeys(answer.all("package")) for file in self._debs.get(name, ())]
-        return files, missing - self._debs.keys()
+        return files, missing - self._debs.keys() - self._virtual_names
+
+    @cached_property
+    def _virtual_names(self) -> set[str]:
+        """The further names that the bundle's Debian packages provide, such as `libz-dev`."""
+        lines = re.findall(r"^Provides: (.+)$", self._text.decode(), re.MULTILINE)
+        return {entry.split()[0] for line in lines for entry in line.split(",")}
 
     @cached_property
     def _debs(self) -> dict[str, list[str]]:

@@ -47,6 +47,7 @@ from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.docker import containers, first_start
 from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.packages import extra
 from mesosctl.tasks.packages.tools import KEPT_ON_RESET
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.ssh import accounts
@@ -359,9 +360,10 @@ def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
 
 def _list_first_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that are undone first, while all services still run. Undoing them stops the agent's
-    tasks.
+    tasks, and protects the inventory's packages from all later stages.
     """
-    return [item for component in _find_installed_components(facts) for item in component.before_reset(facts)]
+    resources = [item for component in _find_installed_components(facts) for item in component.before_reset(facts)]
+    return [*resources, *extra.resources(cluster, host, facts)]
 
 
 def _find_installed_components(facts: Facts) -> list[Component]:
@@ -390,7 +392,8 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     ]
 
     # Packages that the inventory no longer declares are removed, except those that the reset needs itself.
-    declared_packages = {name for item in present if isinstance(item, Packages) for name in item.names}
+    own_packages = (item for item in present if isinstance(item, Packages) and not item.belongs_to_site)
+    declared_packages = {name for item in own_packages for name in item.names}
     packages = tuple(
         name for name in facts.mesos.packages if name not in declared_packages and name not in KEPT_ON_RESET
     )
@@ -429,12 +432,12 @@ def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 def _make_notes_cleanup() -> Resource:
     """Return a resource whose reversal deletes the folder of notes, if every change in the notes is undone.
 
-    The file `manifest` has a line for each change that is still in place. Unix accounts are never removed, so their
-    lines, which begin with `user`, do not count. The check therefore succeeds if the file has no other line.
+    The file `manifest` has a line for each change that is still in place. Unix accounts and the inventory's packages
+    are never removed, so their lines do not count. The check therefore succeeds if the file has no other line.
     """
     return Command(
         name=f"folder {STATE_DIR}",
-        check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",
+        check=f"[ -d {STATE_DIR} ] && ! grep -qsvE '^(user|site-package) ' {STATE_DIR}/manifest",
         apply="false",
         revert=f"delete_tree {STATE_DIR}",
         purpose=Purpose(Topic.DATA, undo=f"delete mesosctl's own records in {STATE_DIR}"),

@@ -2,7 +2,7 @@
 
 While facts are gathered, each host's package manager simulates the installation. If it would remove conflicting
 packages, the run is refused. The refusal's id lists those packages, so the operator's `--accept` allows removing
-exactly these.
+exactly these. Nothing may be removed for a package that the inventory lists under `packages`.
 """
 
 from __future__ import annotations
@@ -24,10 +24,15 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             hosts_by_packages.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
 
     for packages, names in hosts_by_packages.items():
+        listed = {package for name in names for package in cluster.list_packages(cluster.host(name))}
+        is_for_site = not listed.isdisjoint(packages.removed_for)
+        fix = "to keep them, select other software in the inventory (docker.source, java.package …), or none"
+        if is_for_site:
+            fix = "delete the name from `packages` in the inventory, or uninstall the other packages yourself"
         yield Problem(
             f"package-removal:{','.join(packages.removed)}",
             tuple(names),
             f"installing {', '.join(packages.removed_for)} would remove {', '.join(packages.removed)}",
-            "to keep them, select other software in the inventory (docker.source, java.package …), or none",
-            may_be_accepted=True,
+            fix,
+            may_be_accepted=not is_for_site,
         )

@@ -2,7 +2,7 @@
 - name: Install and configure Marathon
   mesosctl_chapters:
     inventory: "{{ marathon_inventory }}"
-    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, java, mesos_package, identity, marathon]
+    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, java, mesos_package, extra_packages, identity, marathon]
     step_timeout: "{{ marathon_step_timeout }}"
 
 - name: Run Marathon, and restart one at a time

@@ -130,6 +130,9 @@ argument_specs:
             type: bool
             description: Write the names of all hosts into /etc/hosts.
             default: true
+          packages:
+            type: list
+            description: 'Further OS packages for every host. mesosctl never uninstalls them. Example: C([nfs-common]).'
           unmanaged_files:
             type: list
             description: 'Shared files that mesosctl leaves to another program, such as Puppet. It neither
@@ -400,6 +403,10 @@ argument_specs:
             type: str
             description: 'The host''s region. Apps can choose a region with the constraint C(@region). Example:
               C(fra).'
+          packages:
+            type: list
+            description: 'OS packages for this host, in addition to the top-level C(packages) and those
+              of its sets. Example: C([nfs-common]).'
           attributes:
             type: dict
             description: 'Agent attributes, in addition to C(mesos.agent.attributes). Example: C({rack:

@@ -2,7 +2,7 @@
 - name: Install and configure the agent
   mesosctl_chapters:
     inventory: "{{ mesos_agent_inventory }}"
-    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, mesos_package, task_ports, identity, mesos, mesos_service]
+    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, mesos_package, task_ports, extra_packages, identity, mesos, mesos_service]
     step_timeout: "{{ mesos_agent_step_timeout }}"
 
 - name: Run the agent, and restart one first, then the others in batches

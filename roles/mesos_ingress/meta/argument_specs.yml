@@ -63,6 +63,9 @@ argument_specs:
             type: list
             description: 'Roles that are left out with a note, instead of refused, where a host or the distribution
               cannot have them. Example: C([ingress]).'
+          packages:
+            type: list
+            description: 'Further OS packages for every host. mesosctl never uninstalls them. Example: C([nfs-common]).'
           distribution:
             type: raw
             description: 'Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build
@@ -208,6 +211,10 @@ argument_specs:
           address:
             type: str
             description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'
+          packages:
+            type: list
+            description: 'OS packages for this host, in addition to the top-level C(packages) and those
+              of its sets. Example: C([nfs-common]).'
       mesosctl_groups:
         type: dict
         description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has

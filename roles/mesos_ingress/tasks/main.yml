@@ -2,7 +2,7 @@
 - name: Install the ingress' controller
   mesosctl_chapters:
     inventory: "{{ mesos_ingress_inventory }}"
-    chapters: [lost_hosts, hosts_file, firewall, balancers, tools, mesos_package, identity]
+    chapters: [lost_hosts, hosts_file, firewall, balancers, tools, mesos_package, extra_packages, identity]
     step_timeout: "{{ mesos_ingress_step_timeout }}"
 
 - name: Run the ingress, and restart one at a time

@@ -105,6 +105,9 @@ argument_specs:
             type: bool
             description: Write the names of all hosts into /etc/hosts.
             default: true
+          packages:
+            type: list
+            description: 'Further OS packages for every host. mesosctl never uninstalls them. Example: C([nfs-common]).'
           unmanaged_files:
             type: list
             description: 'Shared files that mesosctl leaves to another program, such as Puppet. It neither
@@ -279,6 +282,10 @@ argument_specs:
           address:
             type: str
             description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'
+          packages:
+            type: list
+            description: 'OS packages for this host, in addition to the top-level C(packages) and those
+              of its sets. Example: C([nfs-common]).'
       mesosctl_groups:
         type: dict
         description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has

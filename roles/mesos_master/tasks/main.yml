@@ -2,7 +2,7 @@
 - name: Install and configure the master
   mesosctl_chapters:
     inventory: "{{ mesos_master_inventory }}"
-    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, mesos_package, identity, mesos, mesos_service]
+    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, mesos_package, extra_packages, identity, mesos, mesos_service]
     step_timeout: "{{ mesos_master_step_timeout }}"
 
 - name: Run the master, and restart one at a time

@@ -2,7 +2,7 @@
 - name: Install the controller of names
   mesosctl_chapters:
     inventory: "{{ mesos_names_inventory }}"
-    chapters: [lost_hosts, hosts_file, firewall, balancers, tools, mesos_package, identity]
+    chapters: [lost_hosts, hosts_file, firewall, balancers, tools, mesos_package, extra_packages, identity]
     step_timeout: "{{ mesos_names_step_timeout }}"
 
 - name: Run the resolver and the VIPs

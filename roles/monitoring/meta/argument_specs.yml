@@ -59,6 +59,9 @@ argument_specs:
                 type: bool
                 description: 'Give the SSH user a permanent key. Default: yes, unless a new cluster''s login
                   used a certificate, Kerberos or a code.'
+          packages:
+            type: list
+            description: 'Further OS packages for every host. mesosctl never uninstalls them. Example: C([nfs-common]).'
           backups:
             type: dict
             description: When a backup is overdue.
@@ -221,6 +224,10 @@ argument_specs:
           address:
             type: str
             description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'
+          packages:
+            type: list
+            description: 'OS packages for this host, in addition to the top-level C(packages) and those
+              of its sets. Example: C([nfs-common]).'
       mesosctl_groups:
         type: dict
         description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has

@@ -49,6 +49,9 @@ argument_specs:
                 type: bool
                 description: 'Give the SSH user a permanent key. Default: yes, unless a new cluster''s login
                   used a certificate, Kerberos or a code.'
+          packages:
+            type: list
+            description: 'Further OS packages for every host. mesosctl never uninstalls them. Example: C([nfs-common]).'
           browser_hosts:
             type: list
             description: 'Further host names under which browsers open the web UIs, such as that of a reverse
@@ -201,6 +204,10 @@ argument_specs:
             type: int
             description: 'ZooKeeper''s persistent id (myid) of the host; never change or reuse one. Range:
               1-255. Example: C(1).'
+          packages:
+            type: list
+            description: 'OS packages for this host, in addition to the top-level C(packages) and those
+              of its sets. Example: C([nfs-common]).'
       mesosctl_groups:
         type: dict
         description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has

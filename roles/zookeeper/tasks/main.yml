@@ -2,7 +2,7 @@
 - name: Install and configure ZooKeeper
   mesosctl_chapters:
     inventory: "{{ zookeeper_inventory }}"
-    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, java, zookeeper_package, identity, zookeeper]
+    chapters: [lost_hosts, hosts_file, firewall, limits, needrestart, tools, java, zookeeper_package, extra_packages, identity, zookeeper]
     step_timeout: "{{ zookeeper_step_timeout }}"
 
 - name: Run ZooKeeper, and restart one server at a time

@@ -67,6 +67,7 @@ FEATURES = {
         "cluster/test_other_owners",
         "cluster/test_patch*",
         "cluster/test_upgraded_settings",
+        "integration/test_resources",
     ),
     "security": (
         "cluster/test_absence",

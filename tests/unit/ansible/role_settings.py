@@ -53,15 +53,16 @@ READ_BY = {
     "marathon.port backups.every",
 }
 """The paths of the keys of `mesosctl_cluster`. A section stands for all of its keys."""
-# These roles write the host's identity file, which records whether the cluster has operator keys.
+# These roles install the extra packages, and write the identity file, which records whether there are operator keys.
 READ_BY |= {
-    role: f"{READ_BY[role]} ssh_keys.operator_key"
+    role: f"{READ_BY[role]} packages ssh_keys.operator_key"
     for role in ("marathon", "mesos_agent", "mesos_ingress", "mesos_master", "mesos_names", "monitoring", "zookeeper")
 }
 OF_HOST_READ_BY = {
     "ssh_keys": "host_keys",
-    "zookeeper": "zookeeper_id",
-    "mesos_agent": "zone region attributes resources flags work_dir containerizers disks",
+    "zookeeper": "zookeeper_id packages",
+    **dict.fromkeys(("marathon", "mesos_ingress", "mesos_master", "mesos_names", "monitoring"), "packages"),
+    "mesos_agent": "zone region packages attributes resources flags work_dir containerizers disks",
 }
 """Likewise for `mesosctl_host`."""
 
