@@ -352,7 +352,12 @@ async def test_calls_for_what_has_no_volumes_or_with_wrong_fields_are_refused(ap
     await api("POST", "/v2/apps", {"id": "/web", "cmd": "run"})
     await api.settle()
     (instance,) = api.context.marathon.instances()
-    assert (await api("GET", "/v2/volumes")).json == {"instances": [], "addsOnHost": True, "startsOver": True}
+    assert (await api("GET", "/v2/volumes")).json == {
+        "instances": [],
+        "addsOnHost": True,
+        "startsOver": True,
+        "holdsLost": True,
+    }
     assert (await api("POST", f"/v2/volumes/{instance.id}/hold", {"reason": "export"})).status == 404
     assert (await api("POST", "/v2/volumes", {"app": "/web", "reason": "import"})).status == 409
     assert (await api("POST", "/v2/volumes", {"app": "/none", "reason": "import"})).status == 404

@@ -55,7 +55,7 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     """Yield the alert conditions of an app or a pod: a crash loop, a running or stuck deployment, missing instances.
 
     `diagnosis` is Marathon's summary of the state of that app or pod. Missing instances are not reported during a
-    deployment.
+    deployment, unless they await a restore.
     """
     failing = diagnosis.failing  # how the app's tasks fail, if they do
     progress = diagnosis.deploying  # the progress of its deployment, if there is one
@@ -76,10 +76,12 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
         if progress.stuck or is_stalled:
             is_crashing = progress.waits_for == WaitsFor.CRASHES
             yield AlertCondition("deploying.stuck", cause if is_crashing and cause else progress.reason)
-        return
 
     available = (counts.running if counts.healthy is None else counts.healthy) + counts.old
-    if available < counts.desired:
+    if held := diagnosis.awaiting_restore:
+        reason = "an instance has lost its volume, and stays stopped until it is restored"
+        yield AlertCondition("instances.missing", reason, max(len(held), counts.desired - available))
+    elif available < counts.desired and not progress:
         reason = f"{available} of {counts.desired} are available; {cause or 'the others are still starting'}"
         yield AlertCondition("instances.missing", reason, counts.desired - available)
 

@@ -44,6 +44,6 @@ class Diagnoses:
         if not read_query_flag(request, "troubled"):
             return make_json_response(request, DiagnosesAnswer(matching, marathon.has_master))
 
-        held_apps = tuple(find_held_apps(matching, marathon.instances))
+        held_apps = tuple(find_held_apps(diagnoses, marathon.instances))
         blocked_jobs = tuple(find_blocked_jobs(marathon.jobs))
         return make_json_response(request, TroublesAnswer(matching, marathon.has_master, held_apps, blocked_jobs))

@@ -63,6 +63,7 @@ class _SwitchCall(_Call, frozen=True):
 
 class _GiveUpCall(_Call, frozen=True):
     host: _Name
+    hold: bool = False
 
 
 class _StartOverCall(_Call, frozen=True):
@@ -100,7 +101,8 @@ class ResidentRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with all resident instances, and with flags that tell clients which features this Marathon has."""
         residents = self._context.marathon.residents
-        views = ResidentList(tuple(map(residents.describe, residents.all())), adds_on_host=True, starts_over=True)
+        instances = tuple(map(residents.describe, residents.all()))
+        views = ResidentList(instances, adds_on_host=True, starts_over=True, holds_lost=True)
         # Clients delete data based on this list. So wait until the listed state is stored. Otherwise Marathon could
         # fail, and the next leader could load an older state that still needs the data.
         await self._context.writer.flush()
@@ -172,7 +174,7 @@ class ResidentRoutes:
     async def give_up(self, request: web.Request) -> web.Response:
         """Abandon the instance's volumes on a host that is permanently lost."""
         call, instance = await _read_body(request, _GiveUpCall), self._get_instance(request)
-        self._context.marathon.residents.give_up(instance, call.host)
+        self._context.marathon.residents.give_up(instance, call.host, holds=call.hold)
         return await self._respond_when_stored(request, instance.id)
 
     async def start_over(self, request: web.Request) -> web.Response:

@@ -4,7 +4,7 @@ The result is a `Diagnosis`, which commands, the web UI and metrics display. `Di
 Marathon's core: crashes, declined offers, health checks and the current deployment.
 
 An instance is *new* if it runs the app's current configuration, and *old* otherwise. The *active* instances are all
-those that should run, without the fallbacks.
+those that should run, without the fallbacks and those that await a restore.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ from mesosctl.runtime.marathon.core.obstacles import (
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
+from mesosctl.runtime.marathon.core.standstills import describe_lost_volumes
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import (
     Symptoms,
@@ -48,6 +49,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import (
     DeploymentProgress,
     Diagnosis,
     FailingInstances,
+    HeldInstance,
     InstanceCounts,
     ReplacedTask,
     UnhealthyInstances,
@@ -147,7 +149,8 @@ class Diagnoser:
         since a failover.
         """
         instances = self._instances.list_by_app(app.id)
-        active = [instance for instance in instances if instance.goal is Goal.RUNNING and not is_fallback(instance)]
+        active = list(filter(_is_active, instances))
+        held = [instance for instance in instances if instance.awaits_restore]
         counts = self._count_instances(app, active)
         failing = self._diagnose_crashes(app, active)
         waiting = self._diagnose_blocked_resizes(active, turn) if connected else None
@@ -176,6 +179,9 @@ class Diagnoser:
             cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
         if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
             cause = _Cause(AppStatus.WAITING, "held", "it is held stopped for an unfinished `restore --app`")
+        if held and cause.status in (AppStatus.RUNNING, AppStatus.STARTING, AppStatus.SUSPENDED):
+            reports = (f"{report.message}; {report.fix}" for report in describe_lost_volumes(held))
+            cause = _Cause(AppStatus.WAITING, "held", "; ".join(reports))
 
         record = self._assessor.records.get(app.id)
         diagnosis = Diagnosis(
@@ -194,6 +200,7 @@ class Diagnoser:
             downloads=self._launcher.downloads.list_progress(active),
             release=record.release.to_status() if record.release else None,
             last_good=record.last_good.version if record.last_good else "",
+            awaiting_restore=tuple(HeldInstance(id=instance.id, suspended=instance.suspended) for instance in held),
         )
 
         # A symptom is something that is wrong with the app, together with how long it has lasted.
@@ -539,6 +546,10 @@ class Diagnoser:
 
     def _seconds_since(self, moment: float) -> int:
         return max(0, round(self._clock.now() - moment))
+
+
+def _is_active(instance: Instance) -> bool:
+    return instance.goal is Goal.RUNNING and not is_fallback(instance) and not instance.awaits_restore
 
 
 def _diagnose_without_problems(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:

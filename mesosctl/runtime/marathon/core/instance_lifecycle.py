@@ -288,6 +288,18 @@ class InstanceLifecycle:
         """
         self._remove(instance, Condition.GONE)
 
+    def forget_site(self, instance: Instance) -> None:
+        """Store a held instance without its volumes and its task. If the task ever returns, it is killed.
+
+        All of this is one write, so no leader finds the instance without both its volumes and its hold.
+        """
+        instance = _replace(instance, reservation=None, crashes=None)
+        self._crashes.forget(instance)
+        if instance.task:
+            self._handle_tasks_ended(instance, Condition.UNREACHABLE, lambda: None)
+        else:
+            self._instances.put(_replace(instance, agent=None), quiet=True)
+
     def suspend(self, instance: Instance) -> None:
         """Kill the instance's task, but keep the instance and its reservation until `run_again` is called.
 

@@ -86,7 +86,8 @@ class Instances:
     def has_outdated(self, app: RunSpec) -> bool:
         """Return whether any instance of the app has another configuration than the definition `app`."""
         configuration = config_version(app)
-        return any(config_version(instance.app) != configuration for instance in self.list_by_app(app.id))
+        replaceable = (instance for instance in self.list_by_app(app.id) if not instance.awaits_restore)
+        return any(config_version(instance.app) != configuration for instance in replaceable)
 
     def find_by_task(self, task_id: str) -> Instance | None:
         """Return the instance that currently has this task, if any."""

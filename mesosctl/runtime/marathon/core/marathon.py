@@ -892,8 +892,8 @@ class Marathon:
         # In an upgrade, reuse the most recently stopped instances, because their volumes have the newest data.
         if desired.replace:
             stopped.sort(key=lambda instance: instance.since, reverse=True)
-        # Prefer the instances whose tasks have already ended.
-        resumed = sorted(stopped, key=lambda instance: instance.task is not None)[:count]
+        # Prefer the instances that have their data, and then those whose tasks have already ended.
+        resumed = sorted(stopped, key=lambda instance: (instance.awaits_restore, instance.task is not None))[:count]
         for instance in resumed:
             # While its old task is still stopping, an upgrade would suspend the instance again, and so on without end.
             if desired.replace and instance.task and config_version(instance.app) != config_version(app):

@@ -88,6 +88,8 @@ class DesiredState(msgspec.Struct, frozen=True):
     """
     awaits_probes: bool = False
     """Whether a release is still probing the old instances. No running instance is replaced until then."""
+    held_count: int = 0
+    """How many instances await a restore, and have been subtracted from `count`."""
 
 
 class ReconcileResult(NamedTuple):
@@ -119,6 +121,9 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
         kill = tuple(i for i in instances if i.goal is not Goal.DECOMMISSIONED)
         return ReconcileResult(launch=0, kill=kill, done=not instances)
 
+    if desired.app.resident and any(instance.awaits_restore for instance in instances):
+        return _reconcile_around_held(desired, instances, view)
+
     fallbacks = list(filter(is_fallback, instances))
     if not fallbacks:
         return _reconcile_regular_instances(desired, instances, view)
@@ -129,6 +134,23 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
         return result
     expendable = _find_unneeded_fallbacks(desired, fallbacks, others, view, is_done=result.done)
     return result._replace(kill=(*result.kill, *expendable))
+
+
+def _reconcile_around_held(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
+    """Return the next actions for an app in which some instances await a restore.
+
+    Each of them keeps its place, so that no empty instance is launched instead, but is neither replaced nor waited for.
+    When the app is scaled down, they are suspended before any instance that has data.
+    """
+    held = [instance for instance in instances if instance.awaits_restore and not instance.suspended]
+    others = [instance for instance in instances if not instance.awaits_restore]
+    remaining = [instance for instance in others if not instance.suspended and instance.id not in desired.kills]
+    places = max(0, desired.count - sum(instance.goal is not Goal.DECOMMISSIONED for instance in remaining))
+    if len(held) > places and not desired.keep:
+        return ReconcileResult(launch=0, kill=tuple(held[places:]), done=False)
+
+    reduced = msgspec.structs.replace(desired, count=max(0, desired.count - len(held)), held_count=len(held))
+    return reconcile(reduced, others, view)
 
 
 def _find_unneeded_fallbacks(
@@ -274,7 +296,7 @@ def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
     """Return how many instances must keep serving during an upgrade, and how many may exist at most."""
     strategy = desired.app.upgradeStrategy
     # Round first: in floating point, 100 * 0.07 is slightly more than 7, and `ceil` would make it 8.
-    min_serving = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
+    min_serving = math.ceil(round((desired.count + desired.held_count) * strategy.minimumHealthCapacity, 6))
     if desired.app.resident:
         # The app has persistent volumes, and an additional instance would get empty volumes. So each instance is
         # replaced in place, and at least one instance must be allowed to stop.

@@ -154,7 +154,10 @@ class Releases:
             for instance in self.core.instances(app_id)
             if instance.goal is Goal.RUNNING and instance.condition is not Condition.UNREACHABLE_INACTIVE
         ]
-        if len(active) < app.instances or any(config_version(one.app) != release.configuration for one in active):
+        if len(active) < app.instances:
+            return False
+        active = [instance for instance in active if not instance.awaits_restore]
+        if any(config_version(one.app) != release.configuration for one in active):
             return False
         seconds = release.compute_stable_seconds(app)
         if not all(self.assessor.is_stable(instance, seconds) for instance in filter(release.is_replacement, active)):
@@ -209,7 +212,7 @@ class Releases:
             return False
         if diagnosis.deploying and diagnosis.deploying.waits_for == WaitsFor.OTHER_APPS:
             return False
-        return not any(instance.hold for instance in self.core.instances(diagnosis.id))
+        return not any(instance.hold and not instance.awaits_restore for instance in self.core.instances(diagnosis.id))
 
     def _list_unopened_ports(self, app: RunSpec) -> list[AppPort]:
         """Return the required ports, including those with a VIP, on which no instance at all listens."""

@@ -18,6 +18,9 @@ If the host of an instance's volumes is lost, there are two ways to go on:
     give_up       The instance is removed, and a new instance starts with empty volumes.
     start_over    The instance is held and gets new volumes, which the client fills from a backup.
 
+`give_up` can also keep the instance, with a `LOST_VOLUME_HOLD` and no volumes. Deployments then go on without it. To
+restore it, a client repeats that hold, which creates volumes, and fills them. Only `release` lets the instance start.
+
 An instance has one site and at most one task. So it never runs on the original and the copy at once, even if another
 Marathon server becomes the leader. A client may safely repeat any step.
 """
@@ -46,7 +49,14 @@ from mesosctl.runtime.marathon.core.structs import (
 )
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.shared.marathon_model import RunSpec
-from mesosctl.shared.marathon_model.answers.residents import LostVolume, MoveStage, Resident, SiteVolume, VolumeSite
+from mesosctl.shared.marathon_model.answers.residents import (
+    LOST_VOLUME_HOLD,
+    LostVolume,
+    MoveStage,
+    Resident,
+    SiteVolume,
+    VolumeSite,
+)
 
 _replace = msgspec.structs.replace
 
@@ -131,6 +141,8 @@ class ResidentInstances:
         """Return a `LostVolume` for each app or pod that has lost volumes, unless its data has been restored since."""
         losses = []
         for app_id in sorted(self._history.ids()):
+            if any(instance.awaits_restore for instance in self._instances.list_by_app(app_id)):
+                continue  # its diagnosis reports the loss, and nothing starts empty
             if event := self._history.last_volume_loss(app_id):
                 successors = (
                     instance for instance in self._instances.list_by_app(app_id) if instance.created >= event.at
@@ -224,14 +236,7 @@ class ResidentInstances:
         if instance.task and instance.condition is not Condition.UNREACHABLE:
             raise ResidentConflict(instance, f"still has a task on {host}")
 
-        if instance.task:
-            # The task is unreachable, so this kill only makes Marathon forget the task. The process is killed if its
-            # host returns.
-            self._lifecycle.kill(instance)
-            instance = self._instances.get(instance.id) or instance
-        # The hold and the loss of the volumes are stored in one record, so no leader launches the instance on empty
-        # volumes.
-        self._instances.put(_replace(instance, agent=None, reservation=None, crashes=None, hold=hold), quiet=True)
+        self._lifecycle.forget_site(_replace(instance, hold=hold))
         self._renew_lease(instance.id, hold)
         self._launcher.look_for_site()
 
@@ -278,6 +283,8 @@ class ResidentInstances:
         """Reserve a spare site on another agent: on `host` if given, or else wherever the app's constraints allow."""
         if instance.site is None:
             raise ResidentConflict(instance, "has no volumes yet")
+        if instance.awaits_restore:
+            raise ResidentConflict(instance, f"is held for {LOST_VOLUME_HOLD}")
         if _get_move_stage(instance) in (None, MoveStage.PLACING):
             self._instances.put(_replace(instance, move=Relocation(host=host)), quiet=True)
             self._launcher.look_for_site()
@@ -330,12 +337,12 @@ class ResidentInstances:
         # Ask for offers, because a reservation can only be released when it is offered.
         self._launcher.look_for_reservation()
 
-    def give_up(self, instance: Instance, host: str) -> None:
+    def give_up(self, instance: Instance, host: str, *, holds: bool = False) -> None:
         """Give up the instance's volumes on this host, whether they are its spare or its site.
 
         Giving up the spare only ends the move. If the site is given up just after a switch, the instance returns to its
         original volumes, provided that those are still up to date. In any other case, giving up the site removes the
-        instance, and a new instance replaces it.
+        instance, and a new instance replaces it. With `holds`, the instance stays and awaits a restore instead.
         """
         site, spare = instance.site, instance.spare
         if spare and spare.agent.host == host:
@@ -344,8 +351,19 @@ class ResidentInstances:
             self._abandon_spare(_swap_site_and_spare(instance))
         elif site and site.agent.host == host:
             self._history.note_lost_volumes(instance)
-            self._lifecycle.stop(instance)
+            if holds or instance.awaits_restore:
+                self._hold_until_restored(instance, host)
+            else:
+                self._lifecycle.stop(instance)
             self._launcher.abandon(site.reservation)
+
+    def _hold_until_restored(self, instance: Instance, lost_host: str) -> None:
+        """Forget the instance's volumes, and replace its move or hold, if any, by a hold that never expires."""
+        hold = Hold(LOST_VOLUME_HOLD, host=lost_host)
+        self._renew_lease(instance.id, hold)
+        # With the new creation time, `lost_volumes` counts the instance as its own successor.
+        held = _replace(self._release_spare(instance), hold=hold, move=None, created=self._clock.now())
+        self._lifecycle.forget_site(held)
 
     def _abandon_spare(self, instance: Instance) -> None:
         """End the move and forget the spare.

@@ -13,6 +13,7 @@ from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.job_runs import is_unreachable
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, advise_on_lost_volume
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 
 
@@ -22,12 +23,24 @@ def find_held_apps(diagnoses: Iterable[Diagnosis], instances_of: Callable[[str],
     A backup or a move keeps renewing a short hold, so the instance starts again by itself if that command dies.
     """
     for diagnosis in diagnoses:
+        if diagnosis.awaiting_restore:
+            yield from describe_lost_volumes(instances_of(diagnosis.id))
         if diagnosis.cause != "held":
             continue
         holds = [instance.hold for instance in instances_of(diagnosis.id) if instance.hold]
         # An app that a restore has created, but not yet scaled up, is held by a label instead.
-        if not holds or any(hold.seconds is None for hold in holds):
+        if not holds or any(hold.seconds is None and hold.reason != LOST_VOLUME_HOLD for hold in holds):
             yield HeldApp(diagnosis.id, diagnosis.message)
+
+
+def describe_lost_volumes(instances: Iterable[Instance]) -> Iterator[HeldApp]:
+    """Yield a report for each of an app's instances that awaits a restore."""
+    held = [instance for instance in instances if instance.awaits_restore]
+    for instance in held:
+        on_host = f" on {instance.hold.host}" if instance.hold and instance.hold.host else ""
+        message = f"the instance {instance.id} has lost its volume{on_host}, and stays stopped"
+        fix = advise_on_lost_volume(instance.app_id, instance.id if len(held) > 1 else "")
+        yield HeldApp(instance.app_id, message, fix)
 
 
 def find_blocked_jobs(runner: JobRunner) -> Iterator[BlockedJob]:

@@ -28,6 +28,7 @@ from mesosctl.shared.marathon_model import Group, Pod, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus, Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
 
 _INSTANCE_SEPARATOR = ".instance-"
 """The separator between the app's name and the UUID in an instance's id."""
@@ -197,7 +198,10 @@ class Hold(msgspec.Struct, frozen=True):
     seconds: float | None = None
     """How long the hold lasts unless it is renewed. With None, it lasts until it is released."""
     host: str = ""
-    """If the instance has no volumes yet: the host where they must be created, or "" for any host."""
+    """If the instance has no volumes yet: the host where they must be created, or "" for any host.
+
+    A `LOST_VOLUME_HOLD` has the lost host here until a restore begins, so that Marathon 0.8 creates no volumes either.
+    """
 
 
 class Relocation(msgspec.Struct, frozen=True):
@@ -323,6 +327,11 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         return self.goal is Goal.STOPPED and self.task is None
 
     @property
+    def awaits_restore(self) -> bool:
+        """Whether the instance has lost its volumes, and is held until a client restores it or starts it empty."""
+        return self.hold is not None and self.hold.reason == LOST_VOLUME_HOLD
+
+    @property
     def site(self) -> ReservationSite | None:
         """The reservation that the instance's tasks use, or None until a reservation is confirmed."""
         if self.agent and self.reservation and self.reservation.confirmed:
@@ -338,6 +347,8 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         """
         if self.goal is Goal.DECOMMISSIONED or (self.spare and self.spare.reservation.confirmed):
             return False
+        if self.hold and self.hold.host and self.awaits_restore:
+            return False  # no restore has asked for new volumes yet
         is_held_without_volumes = self.hold is not None and self.reservation is None and self.task is None
         return self.move is not None or is_held_without_volumes
 

@@ -280,6 +280,14 @@ class DownloadProgress(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     """The bytes that have been received, plus those that have been unpacked."""
 
 
+class HeldInstance(msgspec.Struct, frozen=True, kw_only=True):
+    """An instance that has lost its volumes, and stays stopped until it is restored or started empty."""
+
+    id: str
+    suspended: bool
+    """Whether the app has been scaled down, so that this is not one of its desired instances."""
+
+
 class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """The status of one app or pod, with the cause and the details of any problems.
 
@@ -318,6 +326,7 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """None after a change without a startup check, and up to Marathon 0.8."""
     last_good: str = msgspec.field(name="lastGood", default="")
     """The last version whose instances became available, if one is known."""
+    awaiting_restore: tuple[HeldInstance, ...] = msgspec.field(name="awaitingRestore", default=())
 
     @property
     def hosts(self) -> tuple[str, ...]:

@@ -13,6 +13,8 @@ import msgspec
 
 PATH = "/v2/volumes"
 LOST_PATH = f"{PATH}/lost"
+LOST_VOLUME_HOLD = "the restore of its lost volume"
+"""The reason of the hold on an instance whose volumes are lost. It is stored, so it must never change."""
 
 
 class MoveStage(StrEnum):
@@ -90,6 +92,10 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     hostname: str = ""
     """The host name that the tasks keep. It is "" before the first launch, and if Marathon is older than 0.6."""
 
+    @property
+    def awaits_restore(self) -> bool:
+        return self.held_for == LOST_VOLUME_HOLD
+
 
 class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
     """The response of `/v2/volumes`."""
@@ -99,6 +105,8 @@ class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
     """Whether this Marathon lets a client choose the agent for a new instance. This is supported since 0.6."""
     starts_over: bool = False
     """Whether this Marathon has the route `start-over`, which gives an instance new volumes. It exists since 0.7."""
+    holds_lost: bool = False
+    """Whether the route `give-up` accepts `hold`. This is supported since 0.9."""
 
 
 class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -118,3 +126,11 @@ class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 class LostVolumeList(msgspec.Struct, frozen=True):
     losses: tuple[LostVolume, ...]
+
+
+def advise_on_lost_volume(app: str, instance: str = "") -> str:
+    """Return the two commands that end the hold of an instance whose volumes are lost."""
+    return (
+        f"restore it with `mesosctl restore FILE --app {app}`, "
+        f"or start it empty with `mesosctl volume start-empty {instance or app}`"
+    )

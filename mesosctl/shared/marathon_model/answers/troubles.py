@@ -20,6 +20,8 @@ class HeldApp(msgspec.Struct, frozen=True):
 
     id: str
     message: str
+    fix: str = ""
+    """What to do about an instance that has lost its volumes. It is "" for the hold of a restore."""
 
 
 class BlockedJob(msgspec.Struct, frozen=True, rename="camel"):
