@@ -20,7 +20,7 @@ from mesosctl.errors import UsageError
 STRICT_COMMANDS = {
     "delete": (
         *("reset", "remove", "replace", "unlock", "proxy unset", "lab down"),
-        *("app destroy", "job destroy", "secret remove", "volume purge"),
+        *("app destroy", "job destroy", "secret remove", "volume purge", "volume start-empty"),
     ),
     "stop": ("stop-cluster", "drain", "app kill", "app cancel", "job stop", "lab stop", "lab partition"),
     "restart": ("restart", "reboot", "patch", "app restart"),

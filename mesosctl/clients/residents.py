@@ -86,6 +86,13 @@ class Residents:
         """Check whether this Marathon supports `start_over`."""
         return self._fetch_list().starts_over
 
+    def can_hold_lost(self) -> bool:
+        """Check whether this Marathon supports the `holds` argument of `give_up`."""
+        try:
+            return self._fetch_list().holds_lost
+        except ResidentsUnsupported:
+            return False
+
     def list_lost(self) -> Sequence[LostVolume]:
         """Return the records of volumes that were given up as lost.
 
@@ -117,12 +124,13 @@ class Residents:
         document = self._marathon.request("POST", PATH, body)
         return decode_answer(document, Resident, self._marathon.url)
 
-    def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
+    def hold(self, instance: str, reason: str, seconds: float | None = None, incarnation: int | None = None) -> None:
         """Keep the instance stopped until `release` is called, or until a lease of `seconds` expires.
 
-        If the instance has no volumes yet, Marathon creates them now.
+        If the instance has no volumes yet, Marathon creates them now. With `incarnation`, Marathon refuses if the
+        instance has been started since it had that incarnation.
         """
-        self._post_action(instance, "hold", {"reason": reason, "seconds": seconds})
+        self._post_action(instance, "hold", {"reason": reason, "seconds": seconds, "incarnation": incarnation})
 
     def release(self, instance: str, reason: str = "") -> None:
         """End the hold, so that the instance runs again unless it is suspended.
@@ -231,15 +239,15 @@ class Residents:
         """Cancel a move, and keep the old volumes. Marathon refuses if a process may already have used the copy."""
         self._post_action(instance, "cancel", {})
 
-    def give_up(self, instance: str, host: str) -> None:
+    def give_up(self, instance: str, host: str, *, holds: bool = False) -> None:
         """Abandon the instance's volumes on the agent with this host name.
 
         During a move, the instance continues on the other agent if its volumes there are up to date. Otherwise Marathon
-        replaces the instance with a new one, which starts with empty volumes. Unlike `start_over`, this method sets no
-        hold.
+        replaces the instance with a new one, which starts with empty volumes. With `holds`, the instance stays stopped
+        instead, until its `LOST_VOLUME_HOLD` is released.
         """
         with suppress(NotFound):
-            self._post_action(instance, "give-up", {"host": host})
+            self._post_action(instance, "give-up", {"host": host} | ({"hold": True} if holds else {}))
 
     # Waiting.
 

@@ -351,10 +351,16 @@ class AppState:
         return sum(instance.outdated for instance in self.instances)
 
     @property
+    def expected_instances(self) -> int:
+        """The number of desired instances, without those that stay stopped until their lost volumes are restored."""
+        held = self.diagnosis.awaiting_restore if self.diagnosis else ()
+        return max(0, self.desired_instances - sum(not instance.suspended for instance in held))
+
+    @property
     def ready(self) -> bool:
-        """Whether all instances run, and are healthy if there are health checks."""
+        """Whether all expected instances run, and are healthy if there are health checks."""
         good = self.healthy if self.has_health_checks else self.running
-        return good >= self.desired_instances and len(self.instances) == self.desired_instances
+        return good >= self.expected_instances and len(self.instances) == self.expected_instances
 
     @property
     def status(self) -> str:

@@ -268,7 +268,7 @@ def restore(
 
     With --app, only that app is restored. If the app no longer exists, it is created with its data and any secrets that
     are missing. If it exists, it keeps its definition, and gets the data from the backup only if you pass
-    --replace-volume. If the host of its volume is lost, the data are restored on another host before the app starts.
+    --replace-volume. Without that option, only an instance that is kept stopped because its host was lost gets them.
 
     Without --app, the whole cluster is restored. This can be a new cluster with other hosts, or one whose ZooKeeper has
     lost its data. Marathon, the masters and the agents are restarted. Tasks in the backup that are still running are

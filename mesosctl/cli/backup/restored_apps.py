@@ -189,6 +189,8 @@ def _describe_existing_app(app: AppPlan) -> Iterator[str]:
     for site in (instance.site for instance in app.unavailable if instance.site):
         advice = f"; if that host is lost, add {RESTORE_ELSEWHERE_OPTIONS}" if app.saved.instances else ""
         yield click.style(f"{id}: no agent reports its volume on {printable(site.host)}{advice}", fg="yellow")
+    for held in app.still_held:
+        yield click.style(f"{id}: {held.id} will stay stopped, because the backup lacks its volume", fg="yellow")
 
     if app.refill:
         yield f"{id} exists, and will keep its definition"
@@ -216,7 +218,7 @@ def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
         for volume in instance.volumes:
             if volume in existing:
                 yield f"{owner}: {_describe_saved_volume(volume)} will replace the data on {existing[volume].host}"
-            else:
+            elif volume in refill.volumes:
                 yield f"{owner}: {_describe_saved_volume(volume)} will be filled before its instance starts"
 
     if running := [target for target in refill.targets if not target.stopped]:

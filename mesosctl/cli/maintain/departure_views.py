@@ -106,6 +106,7 @@ def _build_departure_document(plan: Departure, cluster: Cluster) -> Fields:
         "host": plan.host.name,
         "roles": sorted(plan.host.roles),
         "force": plan.force,
+        "keeps_stopped": plan.keeps_stopped,
         "zookeeper_members": list(plan.zookeeper_members),
         **build_moves_document(plan.moves),
         **build_holdings_document(plan.holdings),
@@ -188,7 +189,8 @@ def _show_workloads(plan: Departure) -> None:
         echo(f"  the agent of {name} is not registered: any tasks still running there will be killed")
     # The host is lost, and it is not known which volumes it had.
     elif host.has(Role.AGENT) and not plan.volumes.is_known:
-        echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
+        fate = "stay stopped until you restore them" if plan.keeps_stopped else "start with empty ones elsewhere"
+        echo(f"  persistent volumes on {name} will be given up: their apps will {fate}")
 
     for line in (*format_killed_tasks(plan.unplanned_tasks), *format_volume_plan(plan)):
         echo(line)

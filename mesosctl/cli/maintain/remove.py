@@ -17,7 +17,7 @@ from mesosctl.cli.common import RunOptions, accept_downgrade_option
 from mesosctl.cli.connection import open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
-from mesosctl.cli.maintain.draining import departure_options
+from mesosctl.cli.maintain.draining import decide_keeps_stopped, departure_options
 from mesosctl.cli.output.transfer import show_transfer_progress
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
@@ -36,6 +36,7 @@ from mesosctl.operations.hosts.replace import Replace
 def remove(
     host: str,
     force: bool,
+    keep_stopped: bool | None,
     delete_volumes: bool,
     dry_run: bool,
     yes: bool,
@@ -69,6 +70,7 @@ def remove(
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
+        keeps_stopped=decide_keeps_stopped(keep_stopped, yes=yes, is_lost=force and not delete_volumes),
         meter=show_transfer_progress,
         inventory=inventory,
     )
@@ -85,6 +87,7 @@ def replace(
     old: str,
     new: str,
     force: bool,
+    keep_stopped: bool | None,
     delete_volumes: bool,
     dry_run: bool,
     yes: bool,
@@ -116,6 +119,7 @@ def replace(
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
+        keeps_stopped=decide_keeps_stopped(keep_stopped, yes=yes, is_lost=force and not delete_volumes),
         meter=show_transfer_progress,
         inventory=inventory,
     )

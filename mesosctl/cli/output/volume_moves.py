@@ -11,6 +11,7 @@ from mesosctl.cli.output.tasks_and_volumes import describe_volume, format_delete
 from mesosctl.inspection.doctor.lost_agents import format_restore_command
 from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.operations.hosts.remove import Departure
+from mesosctl.shared.marathon_model.answers.residents import advise_on_lost_volume
 from mesosctl.support.text import printable
 
 
@@ -29,13 +30,13 @@ def format_volume_plan(plan: Departure) -> Iterator[str]:
     yield from format_deleted_volumes(deleted_holdings)
 
     # Several instances of one app can produce the same text, which is shown only once.
-    yield from dict.fromkeys(_format_loss(plan.host.name, loss) for loss in plan.volumes.losses)
+    yield from dict.fromkeys(_format_loss(plan, loss) for loss in plan.volumes.losses)
     if plan.kept:
         yield "    to have such data in a file, first run: mesosctl volume export APP FILE"
         yield "    to delete all volumes of the host instead, and move none, add --delete-volumes"
     # With --force, the operator has declared the host permanently lost. Giving up its volumes is then a loss that the
     # operator has `REQUESTED`. Only a backup can bring the data back.
-    if plan.force and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
+    if plan.force and not plan.keeps_stopped and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
         yield from _format_restore_advice(sorted(plan.volumes.lost_apps))
 
 
@@ -46,7 +47,9 @@ def _format_restore_advice(apps: Sequence[str]) -> Iterator[str]:
 
 
 def format_kept_volumes(plan: Departure) -> Iterator[str]:
-    """Yield a line for each volume that could not move, with the path of its data on the removed host."""
+    """Yield a line for each volume that could not move, with the path of its data or the way to restore them."""
+    for app in sorted(plan.volumes.lost_apps) if plan.keeps_stopped else ():
+        yield printable(f"{app}: an instance stays stopped; {advise_on_lost_volume(app)}")
     for kept in plan.kept:
         owner = kept.volume.app or kept.volume.id
         yield printable(f"{owner}: its data were left on {plan.host.name}, in {kept.path}")
@@ -74,10 +77,13 @@ def _format_move(plan: Departure, move: VolumeMove) -> Iterator[str]:
         yield "    its host name will change: a program that files its data under that name would start empty"
 
 
-def _format_loss(host: str, loss: VolumeLoss) -> str:
-    """Return two lines that say why an app loses its volume on `host`, and how the app will start afterwards."""
+def _format_loss(plan: Departure, loss: VolumeLoss) -> str:
+    """Return two lines that say why an app loses its volume, and how the app will start afterwards."""
+    host = plan.host.name
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
-    if loss.cause is LossCause.PINNED:
+    if plan.keeps_stopped:
+        result = "Its instance will stay stopped until you restore it; other instances keep running"
+    elif loss.cause is LossCause.PINNED:
         # PINNED means that the app's constraints allow no other agent. The first line of the message lists those
         # constraints.
         result = "The app will not start until an agent meets them. Change them first, and the volume can move"

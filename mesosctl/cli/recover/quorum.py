@@ -18,6 +18,7 @@ from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
 from mesosctl.cli.envelope import reporting_errors, with_output_document
 from mesosctl.cli.layout import show_list
+from mesosctl.cli.maintain.draining import decide_keeps_stopped, keep_stopped_option
 from mesosctl.cli.output.orphaned_workloads import build_losses_document, format_losses
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
@@ -41,11 +42,18 @@ from mesosctl.support.text import host_list, plural
     multiple=True,
     help="Continue even if volumes must be released because the surviving ZooKeeper data have no record of them.",
 )
+@keep_stopped_option
 @dry_run_option
 @yes_option
 @run_options_without("limit", "output")
 def quorum(
-    hosts: tuple[str, ...], inventory: Path, accept: tuple[str, ...], dry_run: bool, yes: bool, options: RunOptions
+    hosts: tuple[str, ...],
+    inventory: Path,
+    accept: tuple[str, ...],
+    keep_stopped: bool | None,
+    dry_run: bool,
+    yes: bool,
+    options: RunOptions,
 ) -> ExitCode:
     """Rebuild ZooKeeper after most of its servers are lost for good.
 
@@ -73,7 +81,7 @@ def quorum(
     # The constructor raises an error if the hosts are not valid. `reporting_errors` adds the given fields to that error
     # in the JSON output.
     with reporting_errors(lambda: {"cluster": session.cluster.name, "lost_hosts": list(hosts)}):
-        operation = RecoverQuorum(session.cluster, hosts)
+        operation = RecoverQuorum(session.cluster, hosts, keeps_stopped=decide_keeps_stopped(keep_stopped, yes=yes))
     return session.perform(operation, RebuildView(session, hosts), yes=yes, dry_run=dry_run, accepted=accept)
 
 
@@ -118,6 +126,7 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         if plan:
             fields |= {
                 "resumed": plan.resumed,
+                "keeps_stopped": plan.keeps_stopped,
                 "newest": plan.newest,
                 "zookeeper_members": _list_remaining_hosts(plan, Role.ZOOKEEPER),
                 **build_losses_document(plan.losses),
@@ -196,7 +205,8 @@ def _describe_rebuild(plan: Rebuild) -> Iterator[str]:
         yield f"Marathons afterwards: {host_list(marathons, 60)}"
 
     if agents := [host.name for host in plan.lost if host.has(Role.AGENT)]:
-        text = f"the tasks of {host_list(agents, 60)} will be replaced; apps with a volume there will get an empty one"
+        fate = "stay stopped until you restore them" if plan.keeps_stopped else "get an empty one"
+        text = f"the tasks of {host_list(agents, 60)} will be replaced; instances with a volume there will {fate}"
         yield click.style(text, fg="yellow")
     yield from format_losses(plan.losses)
 

@@ -1,4 +1,4 @@
-"""The commands `mesosctl volume list`, `export`, `import`, `restore` and `purge`, for the persistent volumes of apps.
+"""The commands `mesosctl volume list`, `export`, `import`, `restore`, `start-empty` and `purge`.
 
 `export` and `import` copy a volume to and from a tar file. `restore` and `purge` work on the trash, a folder in which
 agents can keep the volumes of destroyed apps for a while.
@@ -34,11 +34,18 @@ from mesosctl.cli.output.tasks_and_volumes import (
 )
 from mesosctl.cli.output.transfer import show_transfer_progress
 from mesosctl.cli.screen import Fields, echo, screen, text_to_stderr
-from mesosctl.cli.workloads.volume_views import PurgeView, VolumeExportView, VolumeImportView, VolumeRestoreView
+from mesosctl.cli.workloads.volume_views import (
+    PurgeView,
+    StartEmptyView,
+    VolumeExportView,
+    VolumeImportView,
+    VolumeRestoreView,
+)
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import absolute
 from mesosctl.inspection.apps.volumes import Spare, fetch_volumes, find_spares
+from mesosctl.operations.storage.lost_volumes import StartEmpty
 from mesosctl.operations.storage.volume_file import TarSource, TarTarget
 from mesosctl.operations.storage.volume_transfer import (
     ExportVolume,
@@ -246,6 +253,8 @@ def import_(
     Select the volume by its app or pod, or by its persistence id. An app without instances gets a new volume. FILE can
     be - for standard input. The command needs SSH access to the volume's host.
 
+    If an instance of APP has lost its volume and is kept stopped, that instance gets the data, and then starts.
+
     The instance is stopped during the import, and then returns to its previous state. The volume's old contents are
     moved to the trash, or set aside on the host. If FILE is damaged, nothing is changed.
 
@@ -311,6 +320,27 @@ def restore(
     session = open_host_session(connection, options, needs_ssh=False)
     operation = RestoreVolume(name=name, to=to, replace=replace, next_volume=next_volume)
     return session.perform(operation, VolumeRestoreView(session), yes=yes, dry_run=dry_run)
+
+
+@volume.command("start-empty", short_help="Start an instance that has lost its volume, without its data.")
+@with_output_document("volume start-empty")
+@click.argument("name", metavar="APP|INSTANCE")
+@dry_run_option
+@yes_option
+@run_options_without("limit", "timeout", "step_timeout", "output")
+@connection_options
+def start_empty(name: str, dry_run: bool, yes: bool, options: RunOptions, connection: ClusterConnection) -> ExitCode:
+    """Start an instance that has lost its volume, without its data.
+
+    `mesosctl status` lists the instances that are kept stopped since their host was lost. Use this command for a
+    replica that copies its data from the others. The app's other instances are not touched.
+
+    \b
+    Example:
+      mesosctl volume start-empty db
+    """
+    session = open_host_session(connection, options, needs_ssh=False)
+    return session.perform(StartEmpty(name), StartEmptyView(session), yes=yes, dry_run=dry_run)
 
 
 @volume.command(short_help="Permanently delete volumes that are in the trash.")

@@ -1,4 +1,4 @@
-"""Prints the output of `mesosctl volume export`, `import`, `restore` and `purge`.
+"""Prints the output of `mesosctl volume export`, `import`, `restore`, `start-empty` and `purge`.
 
 Each command has a view class here. A view prints the command's plan and its outcome, and its method `document` returns
 the fields of the JSON output.
@@ -26,6 +26,7 @@ from mesosctl.cli.output.transfer import describe_pause_length
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
+from mesosctl.operations.storage.lost_volumes import EmptyStart
 from mesosctl.operations.storage.volume_transfer import ExportPlan, ImportPlan, Transferred
 from mesosctl.operations.storage.volumes import (
     PurgePlan,
@@ -113,7 +114,7 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
             what = "devices are left out, and set-user-ID and set-group-ID bits are cleared"
             echo(f"warning: {plural(outcome.sanitized_files, 'file')} changed: {what}", err=True)
 
-        is_suspended = plan.volume is None or (plan.instance is not None and plan.instance.suspended)
+        is_suspended = plan.instance.suspended if plan.instance else plan.volume is None
         next_step = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
         echo(f"Imported {_format_size_and_checksum(outcome)}{next_step}")
 
@@ -206,3 +207,16 @@ def _make_file_fields(transferred: Transferred | None) -> Fields:
     if not transferred:
         return {"bytes": None, "sha256": None}
     return {"bytes": transferred.file.size, "sha256": transferred.file.sha256}
+
+
+class StartEmptyView(ClusterView[EmptyStart, Outcome]):
+    def show_plan(self, plan: EmptyStart, *, dry_run: bool) -> None:
+        for instance in plan.instances:
+            when = " when the app is scaled up" if instance.suspended else ""
+            echo(printable(f"  {instance.app}: {instance.id} will start with an empty volume{when}"))
+
+    def show_outcome(self, plan: EmptyStart, outcome: Outcome) -> None:
+        echo(printable(f"No longer kept stopped. Next: mesosctl app show {plan.instances[0].app}"))
+
+    def document(self, plan: EmptyStart | None, outcome: Outcome | None) -> Fields:
+        return {"instances": [instance.id for instance in plan.instances]} if plan else {}

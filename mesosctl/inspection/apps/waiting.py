@@ -261,7 +261,7 @@ def _has_reached_state(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal)
         return False
     if goal.killed_tasks:
         # Old instances count too, because those of a stopped release stay.
-        are_complete = all(app.ready or app.ready_count >= app.desired_instances for app in snapshot.apps.values())
+        are_complete = all(app.ready or app.ready_count >= app.expected_instances for app in snapshot.apps.values())
         return are_complete and snapshot.tasks.isdisjoint(goal.killed_tasks)
     return all(app.ready for app in snapshot.apps.values())
 
@@ -280,7 +280,7 @@ def _meets_rest_of_goal(snapshot: Snapshot, goal: WaitGoal) -> bool:
 def _has_all_new_instances(app: AppState) -> bool:
     """Return whether Marathon reports that all new instances are up, even if the old ones have yet to stop."""
     if app.waits_for in (WaitsFor.STABLE, WaitsFor.SHUTDOWN):
-        return app.running >= app.desired_instances
+        return app.running >= app.expected_instances
     return app.diagnosis is not None and app.ready and app.waits_for in ("", WaitsFor.OTHER_APPS)
 
 

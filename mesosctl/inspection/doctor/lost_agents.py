@@ -31,10 +31,10 @@ A refused connection and a failed login are not listed, because they show that s
 """
 
 
-def format_restore_command(apps: Iterable[str]) -> str:
+def format_restore_command(apps: Iterable[str], *, are_held: bool = False) -> str:
     """Return the command that restores apps from a backup on other hosts, in place of their lost volumes."""
     options = " ".join(f"--app {printable(app)}" for app in apps)
-    return f"mesosctl restore FILE {options} --replace-volume --accept lost-volumes"
+    return f"mesosctl restore FILE {options}" + ("" if are_held else " --replace-volume --accept lost-volumes")
 
 
 def explain_lost_hosts(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) -> list[Problem]:
@@ -115,11 +115,10 @@ def _format_advice(host: str, apps: Sequence[str] | None) -> str:
     opening = "start the host, or repair its network. If it is permanently lost"
     remove = f"mesosctl remove {host} --force"
     if apps is None:
-        return f"{opening}, first restore from a backup any app that has a volume on it. Then run `{remove}`"
+        return f"{opening}, run `{remove} --keep-stopped`. Then restore from a backup any app that had a volume on it"
     if not apps:
         return f"{opening}, run `{remove}`"
     return (
-        f"{opening}, first restore the apps that have volumes on it ({list_some(apps, 'in all')}) from a backup: "
-        f"`{format_restore_command(apps)}`. Then run `{remove}`, which gives empty volumes to apps that were not "
-        "restored"
+        f"{opening}, run `{remove} --keep-stopped`. Then restore the apps that had volumes on it "
+        f"({list_some(apps, 'in all')}) from a backup: `{format_restore_command(apps, are_held=True)}`"
     )

@@ -23,7 +23,7 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.support.expiry import AUTHORITY
-from mesosctl.support.text import MAX_LISTED_NAMES
+from mesosctl.support.text import MAX_LISTED_NAMES, printable
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
@@ -171,7 +171,12 @@ def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
 
     These apps and jobs will not run again until the operator acts.
     """
-    if apps := status.held_apps:
+    for app in status.held_apps or ():
+        if app.fix:
+            evidence, fix = printable(f"{app.id}: {app.message}"), printable(app.fix)
+            yield Problem("held", (), evidence, fix, title="an instance waits for its data", apps=(app.id,))
+
+    if apps := [app for app in status.held_apps or () if not app.fix]:
         evidence = _join_first_lines([f"{app.id}: {app.message}" for app in apps])
         fix = "wait for the restore; if it was interrupted, run the same command again"
         ids = tuple(app.id for app in apps)

@@ -24,6 +24,7 @@ from msgspec.structs import replace
 
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance, Znode
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
 
 Record = Mapping[str, Any]
 """An instance as Marathon stores it. Its field `app` is a pair of the app's id and version."""
@@ -67,12 +68,12 @@ def format_hold_reason(made: float) -> str:
 
 
 def list_volumes(data: Data) -> Iterator[OwnedVolume]:
-    """Yield the volumes of all instances that are not decommissioned.
+    """Yield the volumes of all instances that are neither decommissioned nor waiting for a restore.
 
     This works only for the Marathon that mesosctl ships. The original Marathon stores its state in another format.
     """
     for _, id, instance in trees.iter_instances(data):
-        if instance["goal"] != "Decommissioned" and _has_volumes(instance):
+        if instance["goal"] != "Decommissioned" and _has_volumes(instance) and not awaits_restore(instance):
             for volume in instance["reservation"]["volumes"]:
                 yield OwnedVolume(
                     app=instance["app"][0],
@@ -142,14 +143,17 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
         present_instance = present_instances.get(id, {})
         # An interrupted restore may have left the present volumes unfilled. Such volumes are usable only if this backup
         # has the data to fill them.
-        is_unfilled = _get_hold_reason(present_instance).startswith(HOLD_REASON_PREFIX)
+        is_unfilled = _get_hold_reason(present_instance).startswith((HOLD_REASON_PREFIX, LOST_VOLUME_HOLD))
         can_use_present_volumes = id in filling.saved or not is_unfilled
         if (
-            _has_moved(instance, present_instance)
+            _has_moved(stored, present_instance)
             and can_use_present_volumes
             and trees.can_stay(present_instance, known_agents, on_agents)
         ):
             instance = _move_to_present_place(instance, present_instance)
+        elif id not in filling.saved and (held := next(filter(awaits_restore, (present_instance, stored)), None)):
+            # Neither the backup nor the cluster has the instance's data, so it must not start.
+            instance = {**_strip_placement(instance, present_instance), "hold": held["hold"]}
 
         is_lost = not trees.can_stay(instance, known_agents, on_agents)
         needs_filling = is_lost or is_unfilled or id in filling.replaced
@@ -161,6 +165,11 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
         if instance != stored:
             nodes[path] = Znode(json.dumps(instance).encode())
     return replace(backup, marathon=nodes)
+
+
+def awaits_restore(instance: Record) -> bool:
+    """Return whether an instance is held because its volumes were lost."""
+    return _get_hold_reason(instance) == LOST_VOLUME_HOLD
 
 
 def _has_volumes(instance: Record) -> bool:
@@ -180,7 +189,7 @@ def _has_moved(instance: Record, present_instance: Record) -> bool:
     return (
         _has_volumes(present_instance)
         and present_instance["goal"] != "Decommissioned"
-        and present_instance["reservation"] != instance.get("reservation")
+        and (awaits_restore(instance) or present_instance["reservation"] != instance.get("reservation"))
     )
 
 

@@ -106,6 +106,9 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
 
     records, saved_ids = trees.decode_records(data), {volume.id for volume in volumes}
     without_data = {volume.app for volume in instances.list_volumes(data) if volume.id not in saved_ids}
+    without_data |= {
+        record["app"][0] for _, _, record in trees.iter_instances(data) if instances.awaits_restore(record)
+    }
     return [
         SavedApp(
             spec=_load_definition(records, id),

@@ -35,7 +35,7 @@ from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRu
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.setup import reset
-from mesosctl.operations.storage import kept_volumes, volume_moves
+from mesosctl.operations.storage import kept_volumes, lost_volumes, volume_moves
 from mesosctl.operations.storage.kept_volumes import KeptVolume
 from mesosctl.operations.storage.volume_data import Meter, show_no_progress
 from mesosctl.operations.upgrade import implicit
@@ -77,6 +77,8 @@ class Departure(Update):
     """Which of the host's persistent volumes will move, and which will be lost."""
     moves_volumes: bool = False
     """False if all volumes are given up, because the host is lost or the operator wants the volumes deleted."""
+    keeps_stopped: bool = False
+    """Whether the instances that lose their volumes stay stopped until they are restored."""
 
     @property
     def kept(self) -> list[KeptVolume]:
@@ -111,6 +113,7 @@ class Remove(Operation[Departure, Outcome]):
     force: bool = False
     timeout: float = TIMEOUT
     delete_volumes: bool = False
+    keeps_stopped: bool = False
     meter: Meter = show_no_progress
     """Reports the progress of copying a volume."""
     inventory: bytes | None = None
@@ -129,9 +132,16 @@ class Remove(Operation[Departure, Outcome]):
         return [require_quorum_without(self.host.name)]
 
     def plan(self, context: ClusterReader) -> Departure:
-        return plan_departure(
+        plan = plan_departure(
             context, self.host, force=self.force, delete_volumes=self.delete_volumes, inventory=self.inventory
         )
+        return self.add_holds(plan, context)
+
+    def add_holds(self, plan: Departure, context: ClusterReader) -> Departure:
+        """Return the plan with `keeps_stopped` as requested. Raises RefusedError if Marathon cannot do that."""
+        if self.keeps_stopped:
+            lost_volumes.require_holding_leader(context, self.host, plan.volumes)
+        return replace(plan, keeps_stopped=self.keeps_stopped)
 
     def impact(self, plan: Departure, context: ClusterReader) -> Impact:
         return Impact(desired_cluster=context.cluster, leaving=[plan.host.name], interrupted=plan.interrupted)
@@ -300,17 +310,25 @@ def abandon_lost_host(context: ClusterWriter, plan: Departure) -> None:
     host = plan.host
     agent_hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
     try:
-        volume_moves.give_up_volumes(context, host, agent_hostnames)
+        volume_moves.give_up_volumes(context, host, agent_hostnames, holds=plan.keeps_stopped)
         has_given_up = True
     # The only Marathon may have run on the lost host. Giving up the volumes is tried again below, after the other hosts
     # have been reconfigured.
     except MesosctlError:
+        if plan.keeps_stopped and not lost_volumes.is_only_marathon(context.cluster, host):
+            raise
         has_given_up = False
 
-    mark_gone(context, host)
+    # Once the agent is marked as gone, Marathon replaces every instance that is not held by an empty one.
+    must_hold_first = plan.keeps_stopped and not has_given_up
+    if not must_hold_first:
+        mark_gone(context, host)
     remaining_context = write_inventory(context, host.name, plan.inventory)
     update_other_hosts(remaining_context, host.name)
-    if not has_given_up:
+    if must_hold_first:
+        volume_moves.give_up_volumes(remaining_context, host, agent_hostnames, holds=True)
+        mark_gone(remaining_context, host)
+    elif not has_given_up:
         give_up_or_warn(remaining_context, host, agent_hostnames)
 
 

@@ -88,6 +88,7 @@ class Replace(Operation[Succession, Outcome]):
             departure = remove.Departure(
                 host=old, force=True, inventory=text, zookeeper_members=members, volumes=volumes
             )
+            departure = self._removal.add_holds(departure, context)
         else:
             departure = self._plan_departure(context, new, text)
         departure = replace(

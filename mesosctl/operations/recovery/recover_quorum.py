@@ -27,7 +27,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind
 from mesosctl.model.host import SERVER_ROLES
 from mesosctl.operations import port_filters
-from mesosctl.operations.backup import server_files, trees
+from mesosctl.operations.backup import instances, server_files, trees
+from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.backup.recovery_steps import (
     STAGES_BEFORE_MARATHON,
     make_stop_steps,
@@ -41,7 +42,7 @@ from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.refusals import SafetyRefusal, refuse
-from mesosctl.operations.storage import volume_moves
+from mesosctl.operations.storage import lost_volumes, volume_moves
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.support.text import host_list
@@ -81,6 +82,8 @@ class Rebuild(Plan):
     """Whether an interrupted attempt has already copied the data, and begun to configure the new ensemble."""
     losses: Losses
     """The tasks and volumes that are not recorded in the newest survivor's data. Marathon will kill or release them."""
+    keeps_stopped: bool = False
+    """Whether the lost hosts had volumes, and their instances stay stopped until they are restored."""
 
     @property
     def newest(self) -> str:
@@ -112,11 +115,12 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     # `check`.
     command_for_accept_hint = ""
 
-    def __init__(self, cluster: Cluster, lost: Sequence[str]) -> None:
+    def __init__(self, cluster: Cluster, lost: Sequence[str], *, keeps_stopped: bool = False) -> None:
         """Check that the quorum is lost without the hosts in `lost`, and that at least one server survives.
 
         Raises UsageError or RefusedError otherwise.
         """
+        self._keeps_stopped = keeps_stopped
         self._lost = [remove.require_host(cluster, name) for name in dict.fromkeys(lost)]
         servers = cluster.with_role(Role.ZOOKEEPER)
         survivors = [host.name for host in servers if host.name not in lost]
@@ -155,6 +159,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         survivors = fetch_server_states(new_context.on(*servers))
         newest_data = next(iter(survivors.values())).extract_data(new_context.cluster)
+        keeps_stopped = self._keeps_stopped and self._may_lose_volumes(context.cluster, newest_data)
+        if keeps_stopped:
+            lost_volumes.require_holding_servers(new_context)
 
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
         rebuilding = new_context.waiving(*WAIVED_SAFETY_CHECKS)
@@ -174,6 +181,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             after=new_context.cluster,
             survivors=survivors,
             resumed=resumed,
+            keeps_stopped=keeps_stopped,
             losses=orphaned_workloads.compute_losses(
                 new_context,
                 orphaned_workloads.gather_workloads(new_context),
@@ -210,12 +218,21 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         start_steps = [start_zookeeper, *_make_client_steps()]
         run(*(step for step in start_steps if step.stage.name in STAGES_BEFORE_MARATHON))
 
+        # Hold the instances before their agents are marked as gone, or Marathon would replace them by empty ones.
+        marathon_steps = [step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON]
+        if plan.keeps_stopped:
+            run(*marathon_steps)
+            for host in plan.lost:
+                hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
+                volume_moves.give_up_volumes(new_context, host, hostnames, holds=True)
+            run(*make_stop_steps("marathon"))
+
         # A new master does not know the tasks of a lost agent, so it sends no updates about them. Marathon learns that
         # these tasks are gone only when it subscribes. The agents must therefore be marked as gone before Marathon
         # starts.
         for host in plan.lost:
             remove.mark_agent_gone(new_context, host)
-        run(*(step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON))
+        run(*marathon_steps)
 
         # Tell Marathon that the volumes on the lost hosts are gone, and tear down its earlier registrations.
         for host in plan.lost:
@@ -234,6 +251,13 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         context.write_inventory(plan.inventory)
         return Outcome()
+
+    def _may_lose_volumes(self, cluster: Cluster, data: Data) -> bool:
+        """Return whether Marathon's stored state has volumes on a lost host. Apache's format does not tell."""
+        hostnames = {name for host in self._lost for name in volume_moves.list_agent_hostnames(cluster, host)}
+        if trees.REGISTRY not in data.marathon:
+            return bool(hostnames and trees.list_app_versions(data))
+        return any(volume.host in hostnames for volume in instances.list_volumes(data))
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
         """Return the inventory's text with the lost hosts moved to `lost_hosts`, and `mesos.quorum` set to `auto`."""

@@ -172,10 +172,13 @@ def move_volumes(
             raise
 
 
-def give_up_volumes(context: ClusterWriter, host: Host, agent_hostnames: Collection[str]) -> None:
+def give_up_volumes(
+    context: ClusterWriter, host: Host, agent_hostnames: Collection[str], *, holds: bool = False
+) -> None:
     """Tell Marathon to abandon the volumes on the host. The apps then start with empty volumes.
 
-    `agent_hostnames` are the names by which Marathon may know the host's agent.
+    `agent_hostnames` are the names by which Marathon may know the host's agent. With `holds`, the instances stay
+    stopped until they are restored.
     """
     if not host.has(Role.AGENT) or not (workloads := _fetch_resident_workloads(context, host)):
         return
@@ -186,6 +189,8 @@ def give_up_volumes(context: ClusterWriter, host: Host, agent_hostnames: Collect
             listed = residents.list()
         except ResidentsUnsupported:
             losses = volume_plan.plan_without_move_support(workloads, agent_hostnames, "").losses
+            if losses and holds:
+                raise
             if losses:
                 context.record_change("volumes given up", host.name)
                 # This Marathon has no API for residents, but wiping an instance discards its volumes too.
@@ -196,7 +201,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, agent_hostnames: Collect
             for site in (resident.spare, resident.site):
                 if site and is_on(site, agent_hostnames):
                     context.record_change(f"volumes of {resident.id} given up", host.name)
-                    residents.give_up(resident.id, site.host)
+                    residents.give_up(resident.id, site.host, holds=holds)
 
 
 class _Mover:

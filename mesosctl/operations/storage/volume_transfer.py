@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import absolute
-from mesosctl.clients.residents import Residents
+from mesosctl.clients.residents import Residents, is_stopped_with_volumes
 from mesosctl.clients.specs import definition_of, has_volumes, is_pod
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
@@ -26,6 +26,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import fill_cost, volume_file
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill
+from mesosctl.operations.storage.lost_volumes import select_held
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
@@ -39,7 +40,7 @@ from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, Paus
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings, require_all_agents_answered, volume_name
 from mesosctl.shared.marathon_model import parse_app, parse_pod
-from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident, advise_on_lost_volume
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes
 from mesosctl.shared.marathon_model.volume_names import volume_name_for
 
@@ -252,9 +253,11 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         by_id = next(
             (volume for volume in volume_users.list_volumes_except_spares() if volume.id == self.choice.owner), None
         )
-        volume = self.choice.select_from([by_id] if by_id else volume_users.without_leftovers())
+        candidates = [by_id] if by_id else volume_users.without_leftovers()
 
-        if volume is None:
+        if held := select_held(volume_users.residents, self.choice.owner):
+            plan = self._plan_for_held(held, context)
+        elif (volume := self.choice.select_from(candidates)) is None:
             plan = self._plan_first_volume(volume_users, context)
         elif volume_users.is_orphaned(volume):
             plan = self._plan_for_orphan(volume, volume_users, context)
@@ -266,6 +269,20 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return replace(
             plan, endangered=fill_cost.estimate([_describe_fill(plan, context)], volume_users.holdings).endangered
         )
+
+    def _plan_for_held(self, held: Sequence[Resident], context: ClusterReader) -> ImportPlan:
+        """Plan an import into an instance that has lost its volume."""
+        app = held[0].app
+        if len(held) > 1 or not context.selects_all_hosts:
+            fix = f"leave out --limit, and name one instance: {', '.join(instance.id for instance in held)}"
+            raise RefusedError(f"it is not clear which instance of {app} is to get the data", fix=fix)
+
+        definition = _fetch_resident_definition(app, context)
+        if len(_volume_sizes(definition)) > 1:
+            what = f"an instance of {app} has lost several volumes, and must not start with only one of them filled"
+            raise RefusedError(what, fix=advise_on_lost_volume(app))
+        self.choice.require_one_defined(definition)
+        return ImportPlan(question=f"Import into {app}?", app=app, volume=None, instance=held[0], definition=definition)
 
     def _plan_first_volume(self, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app that has no volume yet.
@@ -331,7 +348,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def apply(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
         """Import the data while the volume's instance is stopped, and then wait until the instance is ready again."""
         if plan.volume is None:
-            return self._fill_new(plan, context)
+            return self._fill_held(plan.instance, context) if plan.instance else self._fill_new(plan, context)
 
         pauses = Pauses(context)
         with pauses.keep_stopped(plan.instance, [plan.volume]):
@@ -342,6 +359,20 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
         way_back = f"are in {plan.previous}" if plan.previous else "come back with `mesosctl volume restore`"
         pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
+        return transferred
+
+    def _fill_held(self, instance: Resident, context: ClusterWriter) -> Transferred:
+        """Give an instance a new volume in place of its lost one, fill that, and only then let the instance start."""
+        context.events.say(f"Creating a volume for {instance.app}")
+        with context.apis() as apis:
+            residents = Residents(apis.marathon, WAIT_SECONDS)
+            residents.hold(instance.id, LOST_VOLUME_HOLD, incarnation=instance.incarnation)
+            site = residents.wait(instance.id, is_stopped_with_volumes, "placed").site
+            assert site
+            transferred = self._fill(await_volume(context, site.volumes[0].id), context)
+            residents.note_filled(instance.id)
+            residents.release(instance.id, LOST_VOLUME_HOLD)
+            residents.wait_ready(instance.id)
         return transferred
 
     def _fill_new(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:

@@ -179,8 +179,9 @@ IDS = (
         IdKind.CAUSE,
         "held",
         meaning="A mesosctl command, such as `restore`, is keeping an instance stopped while it reads or replaces the "
-        "instance's volume.",
-        advice="Wait for that command to finish. If it was interrupted, run the same command again.",
+        "instance's volume. Or the volume was lost with its host, and the instance waits for a restore.",
+        advice="Wait for that command to finish. If it was interrupted, run the same command again. For a lost volume, "
+        "run `mesosctl restore FILE --app APP`, or `mesosctl volume start-empty APP`.",
     ),
     declare(
         IdKind.CAUSE,

@@ -217,7 +217,7 @@ def _build_workload_fields(state: MarathonState | MarathonHealth) -> dict[str, o
     """Return the fields about apps and jobs in the JSON document of `status`."""
     return {
         "troubled": diagnoses.format_for_json(state.troubled),
-        "held_apps": [app.id for app in state.held_apps or ()],
+        "held_apps": list(dict.fromkeys(app.id for app in state.held_apps or ())),
         "blocked_jobs": [{"id": job.id, "run": job.run_id, "host": job.host} for job in state.blocked_jobs],
     }
 

@@ -39,6 +39,7 @@ TARGETS = {
     "unlock": "--limit",
     "user remove": "NAME",
     "volume purge": "ID|APP --limit",
+    "volume start-empty": "APP|INSTANCE",
 }
 """The commands that delete, stop, restart, revoke or run the user's command, and what selects their targets."""
 SELECT_THE_CLUSTER = {"INVENTORY", "--inventory", "--marathon"}

@@ -96,10 +96,7 @@ def test_apps_with_volumes_are_restored_before_the_host_is_removed(apis, failure
     assert cause.text.startswith(f"{NO_ROUTE.text}\nthe master has lost its agent too")
     assert cause.fix.startswith("start the host")
     assert "(/db, /idle)" in cause.fix
-    assert advised_commands(cause) == [
-        "restore FILE --app /db --app /idle --replace-volume --accept lost-volumes",
-        "remove a2 --force",
-    ]
+    assert advised_commands(cause) == ["remove a2 --force --keep-stopped", "restore FILE --app /db --app /idle"]
 
 
 @pytest.mark.parametrize("listed_as", ["registered", "recovering", "unreachable"])
@@ -119,7 +116,7 @@ def test_a_volume_shows_that_an_agent_which_the_master_has_forgotten_was_a_membe
 def test_the_restore_is_still_advised_if_marathon_does_not_list_the_volumes(apis):
     apis.agents["unreachable"], apis.residents = [A2], None
     [cause] = lost_agents.explain_lost_hosts(CLUSTER, status_with(), [NO_ROUTE])
-    assert "first restore from a backup any app that has a volume on it" in cause.fix
+    assert "restore from a backup any app that had a volume on it" in cause.fix
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from mesosctl.operations.base import Operation, Plan
 from mesosctl.operations.hosts import remove, unlock
 from mesosctl.operations.recovery import recover_quorum, recover_vault, refill_servers, without_backup
 from mesosctl.operations.recovery.apps import operation as restore_apps
-from mesosctl.operations.storage import volume_transfer, volumes
+from mesosctl.operations.storage import lost_volumes, volume_transfer, volumes
 from mesosctl.operations.upgrade import features, forward
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
@@ -129,6 +129,7 @@ ROWS = (
     Row("volume export /db db.tar -y", prepare=planned(volume_transfer.ExportVolume)),
     Row("volume import /db file -y", prepare=planned(volume_transfer.ImportVolume)),
     Row("volume restore /db -y", prepare=planned(volumes.RestoreVolume)),
+    Row("volume start-empty /db -y", prepare=planned(lost_volumes.StartEmpty)),
     Row("volume purge /db -y", prepare=planned(volumes.PurgeVolumes)),
     Row("user add ci --level read -y", prepare=planned(users.AddUser)),
     Row("user remove ci -y", prepare=planned(users.RemoveUser)),

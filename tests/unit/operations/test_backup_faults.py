@@ -1,5 +1,6 @@
 """`backup` and `restore --app` when instances are slow, do not come back, or lose their host."""
 
+import itertools
 import json
 from contextlib import suppress
 from pathlib import Path
@@ -19,6 +20,7 @@ from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.recovery import restore
 from mesosctl.operations.recovery.apps import refill
 from mesosctl.operations.storage import volume_reading, volume_users
+from mesosctl.operations.storage.volume_moves import give_up_volumes
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems.accepted import Accepted
 from mesosctl.runtime.marathon.store.archive import Archive
@@ -90,11 +92,11 @@ class BackedUpCluster(MovingCluster):
         )
         return backup.apply(backup.plan(self.context), self.context)
 
-    def restore(self, app_id):
+    def restore(self, app_id, **options):
         archive = read(FILE)
         (app,) = saved_apps.select(archive.data, archive.volumes, [app_id])
         users = volume_users.VolumeUsers.ask(self.context, measure_holdings(self.context))
-        plan = refill.plan_refill(app, app.definition, users, is_new=False)
+        plan = refill.plan_refill(app, app.definition, users, is_new=False, **options)
         data = SavedData(archive.volumes, sealed.Streams(FILE, PASSPHRASE, len(archive.volumes)), "")
         refill.Refill(self.context, plan, data, renames=True).run()
 
@@ -302,3 +304,37 @@ def test_an_app_that_started_empty_is_reported_until_it_is_restored(monkeypatch,
     monkeypatch.setattr(world, "offering", [])  # the fake would take the backup's rows for outdated ones
     world.restore("/db")
     assert not residents.list_lost()
+
+
+@pytest.mark.parametrize("fault", [Fault.CTRL_C, Fault.KILL, Fault.ELECTION])
+def test_an_interrupted_restore_of_a_held_instance_never_touches_its_replica(loaded, monkeypatch, fault):
+    for step in itertools.count(1):
+        world = BackedUpCluster(monkeypatch, loaded)
+        world.deploy(database(**CHECKED))
+        world.deploy({"id": "/db", "instances": 2}, on="a2")
+        FILE.unlink(missing_ok=True)
+        world.back_up("/", stops=False)
+        world.lose("a1")
+        (survivor,) = world.tasks
+        give_up_volumes(world.context, loaded.host("a1"), ["a1"], holds=True)
+
+        world.fault = (world.steps + step, fault)
+        with suppress(KeyboardInterrupt, Killed):
+            world.restore("/db", only_held=True)
+        if world.fault:
+            break
+        world.is_killed = False
+        world.sleep(2)
+        world.restore("/db", only_held=True)
+        world.sleep(2)
+        assert (len(world.tasks), survivor in world.tasks) == (2, True)
+    assert step > 8
+
+
+def test_a_held_instance_blocks_no_backup_and_its_last_backup_is_kept(world, loaded):
+    world.back_up("/")
+    world.lose("a1")
+    give_up_volumes(world.context, loaded.host("a1"), ["a1"], holds=True)
+    written = world.back_up("/")
+    assert [volume.app for volume in written.contents.volumes] == ["/etcd/e2", "/etcd/e3"]
+    assert len(read(written.kept.path).volumes) == 3

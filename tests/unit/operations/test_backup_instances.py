@@ -24,6 +24,7 @@ from mesosctl.runtime.marathon.core.structs import (
 )
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
 from tests.unit.operations.stored_trees import cluster
 
 REASON = instances.format_hold_reason(0.0)
@@ -108,3 +109,12 @@ def test_a_hold_or_a_move_in_the_backup_does_not_begin_again() -> None:
 def test_a_group_selects_the_apps_in_it() -> None:
     names = ["/", "shop", "/shop/", "/shop/db", "/sho", "/shop/db/x"]
     assert [name for name in names if is_selected("/shop/db", [name])] == names[:4]
+
+
+def test_an_instance_that_awaits_a_restore_stays_held_unless_somebody_has_its_data() -> None:
+    hold = Hold(LOST_VOLUME_HOLD, host="h1")
+    held = on("h1", condition=Condition.SCHEDULED, agent=None, reservation=None, task=None, hold=hold)
+    for then, now in ((held, held), (held, None), (on("h1"), held)):
+        assert restored(then, now, (), saved=False).hold == hold
+    assert restored(on("h1"), held, ()).hold == HELD
+    assert restored(held, on("h2"), ["h2"], saved=False) == on("h2")

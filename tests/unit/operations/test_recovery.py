@@ -475,3 +475,14 @@ def test_a_recovery_that_is_interrupted_at_any_step_is_finished_by_running_it_ag
         mesosctl(f"{RECOVER} -y")
         assert state() == finished, step
     assert len(steps) > 8
+
+
+@pytest.mark.parametrize(("version", "code"), [("0.8.0", 4), ("0.10.0", 0)])
+def test_instances_are_held_before_their_agents_are_marked_as_gone(mesosctl, survivors, monkeypatch, version, code):
+    calls = []
+    monkeypatch.setattr(recover_quorum.RecoverQuorum, "_may_lose_volumes", lambda *_: True)
+    monkeypatch.setattr(recover_quorum.lost_volumes, "find_runtime_version", lambda *_: version)
+    monkeypatch.setattr(recover_quorum.volume_moves, "give_up_volumes", lambda *_, **options: calls.append(options))
+    monkeypatch.setattr(recover_quorum.remove, "mark_agent_gone", lambda *_: calls.append("gone"))
+    mesosctl(f"{RECOVER} --keep-stopped -y", code)
+    assert calls[:6] == ([] if code else [{"holds": True}] * 3 + ["gone"] * 3)

@@ -1,6 +1,7 @@
 """`remove` and `replace` move volumes with their instances, and lose nothing wherever they are interrupted."""
 
 import dataclasses
+import io
 import json
 from contextlib import suppress
 from pathlib import Path
@@ -326,3 +327,47 @@ def test_what_apaches_agents_cannot_do_is_refused_before_the_app_stops(mesosctl,
     assert f"the agents of Apache Mesos {reason}" in mesosctl(command, 4).err
     assert list(world.site.marathon.instances()) == before
     assert len(world.volumes("a1")) == len(world.tasks) == 1
+
+
+def lose_one_of_two_replicas(world):
+    world.deploy(database())
+    world.deploy({"id": "/db", "instances": 2}, on="a2")
+    world.power_off("a1")
+    lost, survivor = world.tasks
+    world.written[world.tasks.pop(lost).instance] = 0
+    return survivor
+
+
+@pytest.mark.parametrize("options", ["--keep-stopped -y", ""])
+def test_the_instance_of_a_lost_host_stays_stopped_until_it_is_started_empty(mesosctl, world, monkeypatch, options):
+    survivor = lose_one_of_two_replicas(world)
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    assert "volume start-empty /db" in mesosctl(f"remove a1 --force {options}").out
+    mesosctl("volume start-empty db --dry-run", 2)
+    world.sleep(5)
+    assert list(world.tasks) == [survivor]
+
+    mesosctl("volume start-empty db -y")
+    world.sleep(5)
+    assert (len(world.tasks), survivor in world.tasks) == (2, True)
+    mesosctl("volume start-empty db -y", 4)
+
+
+@pytest.mark.parametrize(("fault", "code"), [("is old", 4), ("is down", 4), ("fails to hold", 1)])
+def test_nothing_is_removed_unless_marathon_holds_the_instance(mesosctl, world, fault, code):
+    def request(method, path, body=None):
+        if fault == "is down" or method == "POST":
+            raise MesosctlError("no answer")
+        return world.request(method, path, body) | {"holdsLost": fault != "is old"}
+
+    lose_one_of_two_replicas(world)
+    world.marathon.request = request
+    mesosctl("remove a1 --force --keep-stopped -y", code)
+    assert cluster().has_host("a1")
+    world.master.mark_gone.assert_not_called()
+
+
+@pytest.mark.parametrize("options", ["", "--force --delete-volumes"])
+def test_only_a_lost_volume_is_waited_for(mesosctl, world, options):
+    mesosctl(f"remove a1 --keep-stopped {options} -y", 64)

@@ -37,6 +37,7 @@ from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage import fill_cost
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill, FillCost
+from mesosctl.operations.storage.lost_volumes import select_held
 from mesosctl.operations.storage.volume_data import locate_previous_contents
 from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings
@@ -70,6 +71,8 @@ class AppPlan:
     """
     loss: LostVolume | None = None
     """A volume that the app has lost since the backup was made. Set only if this restore does not refill the app."""
+    still_held: Sequence[Resident] = ()
+    """The instances that await a restore, but whose data is not in the backup."""
 
     @property
     def instances(self) -> int:
@@ -78,6 +81,11 @@ class AppPlan:
     @property
     def obstacle(self) -> Obstacle | None:
         return self.comeback.obstacle if self.comeback else None
+
+    def with_refill(self, plan: RefillPlan) -> AppPlan:
+        filled = {target.id for target in plan.targets}
+        still_held = [instance for instance in self.still_held if instance.id not in filled]
+        return replace(self, refill=plan if plan.assignments else None, still_held=still_held)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,7 +139,7 @@ class RestoreAppsPlan(Plan):
 
     @property
     def filled(self) -> list[SavedVolume]:
-        return [volume for app in self.apps if app.refill for volume in app.saved.volumes]
+        return [volume for app in self.apps if app.refill for volume in app.refill.volumes]
 
     @property
     def mismatched_secrets(self) -> list[str]:
@@ -320,13 +328,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def _plan_existing(
         self, context: ClusterReader, app: SavedApp, definition: Spec, volume_users: VolumeUsers
     ) -> AppPlan:
-        """Plan the restore of an app that exists: its volumes are filled only with `--replace-volume`.
+        """Plan the restore of an app that exists: its instances that await a restore get the backup's data.
 
-        Without that option, raises RefusedError if an earlier refill of the app was interrupted.
+        The others get them only with `--replace-volume`. Without that option, raises RefusedError if an earlier refill
+        of the app was interrupted.
         """
+        plan = AppPlan(saved=app, definition=definition, still_held=select_held(volume_users.residents, app.id))
         if app.instances and is_selected(app.id, self.replaced):
-            refill_plan = _plan_refill(context, app, definition, volume_users, is_new=False)
-            return AppPlan(saved=app, definition=definition, refill=refill_plan)
+            return plan.with_refill(_plan_refill(context, app, definition, volume_users, is_new=False))
         # During a refill, Marathon holds the instances stopped. A hold that is still there shows that a refill was
         # interrupted.
         if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in volume_users.residents):
@@ -334,7 +343,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                 f"{app.id} is stopped, because the replacement of its data was interrupted",
                 fix=f"to finish it, add --replace-volume {app.id}, with a backup that has its volumes",
             )
-        return AppPlan(saved=app, definition=definition, unavailable=_find_unavailable(app, volume_users))
+        if plan.still_held:
+            plan = plan.with_refill(refill.plan_refill(app, definition, volume_users, is_new=False, only_held=True))
+        return replace(plan, unavailable=_find_unavailable(app, volume_users))
 
     def _list_fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
         """Yield a `Fill` for each volume that will be filled: its size, its id if it exists, and its possible hosts."""
@@ -342,7 +353,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             if app.refill and self.saved:
                 existing_ids = {replacement.saved: replacement.volume.id for replacement in app.refill.replacements}
                 hosts = fill_cost.list_possible_hosts(context.cluster, app.definition)
-                for volume in app.saved.volumes:
+                for volume in app.refill.volumes:
                     yield Fill(size=self.saved.size_of(volume), volume_id=existing_ids.get(volume, ""), hosts=hosts)
 
     def _find_newer_data(self, selected: Sequence[SavedApp], volume_users: VolumeUsers) -> list[StoredVolume]:
@@ -471,6 +482,11 @@ def _require_available(apps: Sequence[AppPlan]) -> None:
     for its data.
     """
     for app in apps:
+        if app.still_held:
+            raise RefusedError(
+                f"the backup lacks the lost volume of {app.saved.id}; nothing was changed",
+                fix="use one that was made with --volumes before the loss. A later backup keeps it as FILE.kept-DATE",
+            )
         if app.unavailable and app.saved.instances:
             site = app.unavailable[0].site
             raise RefusedError(

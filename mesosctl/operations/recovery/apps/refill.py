@@ -5,7 +5,7 @@ instances. `Refill` fills their volumes, and releases the holds.
 
 All instances are stopped together. If one member of a database kept running, it would replicate its damaged data to the
 restored members. The holds never expire: once one volume has been filled, no instance may start before all volumes have
-been filled.
+been filled. The exception is a restore of only those instances that are held because their volumes were lost.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.storage.volume_data import await_volume
 from mesosctl.operations.storage.volume_moves import list_agent_hostnames
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SECONDS, VolumeUsers
-from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 
 HOLD = UNFINISHED_RESTORE
 """The reason that this module gives Marathon for its holds. It distinguishes them from other commands' holds."""
@@ -83,6 +83,10 @@ class RefillPlan:
         return [assignment.target for assignment in self.assignments if assignment.target]
 
     @property
+    def volumes(self) -> list[SavedVolume]:
+        return [volume for assignment in self.assignments for volume in assignment.saved.volumes]
+
+    @property
     def added(self) -> int:
         """The number of instances that will be added."""
         return len(self.assignments) - len(self.targets)
@@ -101,12 +105,19 @@ class RefillPlan:
 
 
 def plan_refill(
-    app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool, can_start_over: bool = True
+    app: SavedApp,
+    definition: Spec,
+    users: VolumeUsers,
+    *,
+    is_new: bool,
+    can_start_over: bool = True,
+    only_held: bool = False,
 ) -> RefillPlan:
     """Match the backup's instances with the app's present instances, and return which volume gets which data.
 
     `definition` is the definition that the app will have. `users` is not about people: it is a snapshot of the agents'
-    volumes and of the residents that use them. `is_new` means that the restore creates the app.
+    volumes and of the residents that use them. `is_new` means that the restore creates the app. `only_held` leaves
+    out all instances except those that await a restore.
 
     An instance "starts over" when it gives up its lost volumes and is held with new volumes. `can_start_over` is False
     for the Marathon of mesosctl before 0.7, which does not support that.
@@ -127,6 +138,9 @@ def plan_refill(
     assignments = (
         _assign_for_new_app(app.instances, usable) if is_new else _assign_for_existing_app(app.instances, usable)
     )
+    if only_held:
+        assignments = [item for item in assignments if item.target and item.target.awaits_restore]
+        usable, stranded = [], []
 
     # If no agent reports an instance's volumes, the instance gets new volumes. With an old Marathon, the whole instance
     # is replaced instead.
@@ -233,7 +247,7 @@ def _plan_replacements(
 
     The list is empty if the target has no volumes yet. Raises RefusedError if the target cannot be filled now.
     """
-    if target.held_for not in ("", HOLD):
+    if target.held_for not in ("", HOLD, LOST_VOLUME_HOLD):
         raise RefusedError(f"{target.app} is held stopped for {target.held_for}", fix="finish that first")
     if target.move:
         raise RefusedError(f"an instance of {target.app} is moving to another host", fix="finish that first")
@@ -357,7 +371,7 @@ class Refill:
 
         self._context.events.say(f"Giving up the volume of {app} on {host}")
         self._context.record_change(f"volumes of {instance.id} given up")
-        residents.start_over(instance.id, host, HOLD)
+        residents.start_over(instance.id, host, _choose_reason(instance))
 
     def _create_volumes(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
         """Hold an instance that has no volumes, and return it once Marathon has created them.
@@ -371,7 +385,7 @@ class Refill:
         self._context.record_change(f"an instance of {app} held")
 
         if instance:
-            residents.hold(instance.id, HOLD)
+            _hold(residents, instance)
         else:
             instance = residents.add(app, HOLD, seconds=None)
 
@@ -391,7 +405,7 @@ class Refill:
         self._context.record_change(f"{instance.id} held")
         if not instance.held_for:
             self._newly_held.append(instance)
-        residents.hold(instance.id, HOLD)
+        _hold(residents, instance)
 
     def _fill_instance(self, saved: SavedInstance, instance: Resident) -> None:
         """Copy the data of a saved instance into the volumes of `instance`, and give it the saved host name."""
@@ -436,7 +450,7 @@ class Refill:
     def _release_holds(self, instances: Sequence[Resident]) -> None:
         with self._context.apis() as apis:
             for instance in instances:
-                Residents(apis.marathon).release(instance.id, HOLD)
+                Residents(apis.marathon).release(instance.id, _choose_reason(instance))
             # Reset the app's launch delay, if it has one. The app may have been crashing on its damaged data for hours,
             # and Marathon would then wait a long time before the next launch.
             if any(item.id == self._plan.app and not item.delay.overdue for item in apis.marathon.queue()):
@@ -452,6 +466,17 @@ class Refill:
         """
         with self._context.apis() as apis:
             yield Residents(apis.marathon, timeout)
+
+
+def _choose_reason(instance: Resident) -> str:
+    """Return the reason for holding an instance. A lost volume stays the reason, so that a retry finds the instance."""
+    return LOST_VOLUME_HOLD if instance.awaits_restore else HOLD
+
+
+def _hold(residents: Residents, instance: Resident) -> None:
+    # Somebody may have started a held instance since the plan was made. Its new data must not be replaced unasked.
+    incarnation = instance.incarnation if instance.awaits_restore else None
+    residents.hold(instance.id, _choose_reason(instance), incarnation=incarnation)
 
 
 def _is_out_of_service(resident: Resident) -> bool:
