@@ -272,7 +272,7 @@ def _rows(options: argparse.Namespace, checkout: Path) -> Iterator[Row]:
 
 
 @contextmanager
-def _installed(checkout: Path) -> Iterator[Path]:
+def install_copy(checkout: Path) -> Iterator[Path]:
     """A copy of the package with its bytecode, as pip leaves it. The checkout may be read-only, or change meanwhile."""
     with tempfile.TemporaryDirectory(prefix="bench-") as folder:
         shutil.copytree(checkout / "mesosctl", Path(folder, "mesosctl"))
@@ -284,7 +284,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     options = _options(arguments)
     documents = []
     print(HEAD, flush=True)
-    with _installed(options.checkout) as checkout:
+    with install_copy(options.checkout) as checkout:
         for row in _rows(options, checkout):
             print(line(row), flush=True)
             documents.append(asdict(row))

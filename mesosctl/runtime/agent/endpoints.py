@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from mesosctl.runtime.agent import views
+from mesosctl.runtime.agent.app_metrics import AppMetrics
 from mesosctl.runtime.agent.authorized_view import make_authorized_view
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.executor_api import ExecutorApi
@@ -134,7 +135,7 @@ def make_routes(
         web.post("/api/v1/executor", api.handle),
         *AgentOperatorApi(context).routes(),
         *VolumeApi(agent, volumes, flags.gc_disk_headroom).routes(),
-        *common_routes(context),
+        *common_routes(context, AppMetrics(agent.registry, shared_usage, find_first_process, clock).render),
         *page_routes("agent"),
         view_route("/monitor/usage", serve_usage),
         view_route("/monitor/listeners", serve_listeners),

@@ -56,7 +56,7 @@ async def measure_usage(
 
     def describe_container(executor: ExecutorRecord, container: str) -> Json:
         used = after.get(container)
-        cpu_before, cpu_after = _cpu_seconds(before.get(container)), _cpu_seconds(used)
+        cpu_before, cpu_after = sum_cpu_seconds(before.get(container)), sum_cpu_seconds(used)
         cpus_used = None
         if cpu_before is not None and cpu_after is not None:
             cpus_used = max(cpu_after - cpu_before, 0) / (ended - began)
@@ -66,7 +66,7 @@ async def measure_usage(
             "executor_id": executor.id,
             "container_id": None if container == executor.container_id else container,
             "cpus": cpus_used,
-            "mem_bytes": _estimate_task_memory(executor, used) if used else None,
+            "mem_bytes": estimate_task_memory(executor, used) if used else None,
             "disk_bytes": used.disk_used_bytes if used else None,
         }
 
@@ -88,7 +88,7 @@ async def measure_usage(
     }
 
 
-def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) -> int | None:
+def estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) -> int | None:
     """Return the bytes of memory that count against a container's limit, or None if that is not known.
 
     The page cache is left out, because the kernel drops it when the container reaches its limit.
@@ -106,7 +106,7 @@ def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) ->
     return used.mem_rss_bytes
 
 
-def _cpu_seconds(used: ResourceStatistics | None) -> float | None:
+def sum_cpu_seconds(used: ResourceStatistics | None) -> float | None:
     if used is None or used.cpus_user_time_secs is None:
         return None
     return used.cpus_user_time_secs + (used.cpus_system_time_secs or 0)

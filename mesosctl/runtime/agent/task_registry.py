@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol, probe_names
 from mesosctl.runtime.agent.checkpoint import CheckpointWriter
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord, app_of
 from mesosctl.runtime.agent.updates import Forward, StatusUpdates
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Clock
@@ -36,6 +36,8 @@ log = logging.getLogger(__name__)
 MAX_COMPLETED_FRAMEWORKS = 50
 MAX_TASKS_PER_HISTORY_MESSAGE = 100
 """The largest number of tasks in one message from `TaskRegistry.make_history_messages`."""
+_KILL_COUNT_SECONDS = 86400
+"""How long an app's memory kills are remembered after the last one, even if the app has left this agent."""
 
 
 class TaskRegistry:
@@ -53,6 +55,8 @@ class TaskRegistry:
         self.updates = StatusUpdates(clock, forward)
         self.is_host_stopping = False
         """Set when the host begins to shut down. From then on, statuses pass through `_adjust_for_host_shutdown`."""
+        self._memory_kills: dict[str, tuple[int, float]] = {}
+        """The number of each app's memory kills, and the time of the last one."""
         self._clock = clock
         self._networks = (NetworkInfo(ip_addresses=(NetworkInfo.IPAddress(ip_address=ip),)),)
         self._max_completed_executors = max_completed_executors
@@ -183,6 +187,21 @@ class TaskRegistry:
             executor.launched.pop(task.id, None)
             executor.terminated[task.id] = task
             self.counters[status.state.lower().replace("task_", "tasks_")] += 1  # such as `tasks_failed`
+            if status.reason is TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY:
+                self._note_memory_kill(executor)
+
+    def _note_memory_kill(self, executor: ExecutorRecord) -> None:
+        # All tasks of a pod may report the same kill.
+        if not executor.has_exceeded_memory and (app := app_of(executor)):
+            executor.has_exceeded_memory = True
+            count = self.count_memory_kills().get(app, 0) + 1
+            self._memory_kills[app] = (count, self._clock.monotonic())
+
+    def count_memory_kills(self) -> dict[str, int]:
+        """Return how many instances of each app were killed for their memory, and forget apps without recent kills."""
+        oldest = self._clock.monotonic() - _KILL_COUNT_SECONDS
+        self._memory_kills = {app: (count, last) for app, (count, last) in self._memory_kills.items() if last > oldest}
+        return {app: count for app, (count, _) in self._memory_kills.items()}
 
     def end_task(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, state: TaskState, ending: Ending

@@ -6,7 +6,7 @@ method like a GET.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from inspect import isawaitable
 
 from aiohttp import hdrs, web
@@ -70,7 +70,9 @@ def add_json_aliases(routes: Iterable[web.RouteDef], *paths: str) -> list[web.Ro
     return [*current_routes, *aliases]
 
 
-def common_routes(context: CommonContext) -> list[web.RouteDef]:
+def common_routes(
+    context: CommonContext, render_app_metrics: Callable[[], Awaitable[str]] | None = None
+) -> list[web.RouteDef]:
     """Return the routes that masters and agents share. `context` supplies the server's flags, metrics and files."""
 
     async def get_metrics(request: web.Request) -> object:
@@ -80,9 +82,10 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
         return dict(sorted((await context.metrics()).items()))
 
     async def get_prometheus_metrics(request: web.Request) -> web.StreamResponse:
-        return body_response(
-            request, prometheus.format_mesos_metrics(await context.metrics()).encode(), prometheus.CONTENT_TYPE
-        )
+        text = prometheus.format_mesos_metrics(await context.metrics())
+        if render_app_metrics:
+            text += await render_app_metrics()
+        return body_response(request, text.encode(), prometheus.CONTENT_TYPE)
 
     async def toggle(request: web.Request) -> web.StreamResponse:
         # A request without a query only reads the log level. A request with a query sets the level, so it is audited as

@@ -6,10 +6,13 @@ usage in the same way.
 
 from __future__ import annotations
 
+import re
 from pathlib import Path, PurePosixPath
 
 WEIGHT_PER_CPU, MIN_WEIGHT, MAX_WEIGHT = 100, 1, 10_000
 _CGROUP_ROOT = Path("/sys/fs/cgroup")
+_MEMORY_V1 = re.compile(rb"\ntotal_(?:rss|shmem|swap) (\d+)")
+_MEMORY_V2 = re.compile(rb"\n(?:anon|shmem) (\d+)")
 
 
 def cpu_weight(cpus: float) -> int:
@@ -53,7 +56,7 @@ def read_memory_statistics(group: Path) -> dict[str, int | None]:
 
 
 def find_container_group(pid: int, container_id: str, controller: str) -> Path:
-    """Return the directory of a Docker container's cgroup for one controller, such as "cpu". Raises OSError.
+    """Return the directory of a container's cgroup for one controller, such as "cpu". Raises OSError.
 
     `pid` is the container's first process.
     """
@@ -71,3 +74,38 @@ def find_container_group(pid: int, container_id: str, controller: str) -> Path:
             if container_id in group.name:
                 return hierarchy / group.relative_to("/")
     raise FileNotFoundError(f"Process {pid} is in no control group of container {container_id}")
+
+
+class GroupMeter:
+    """Reads only the CPU time and the memory of a container's cgroups, at the least cost. Raises OSError."""
+
+    def __init__(self, pid: int, container_id: str) -> None:
+        cpu, memory = (find_container_group(pid, container_id, controller) for controller in ("cpuacct", "memory"))
+        self._is_v1 = (cpu / "cpuacct.usage").exists()
+        self._cpu_file = f"{cpu}/cpuacct.usage" if self._is_v1 else f"{cpu}/cpu.stat"
+        self._memory_file = f"{memory}/memory.stat"
+        self._swap_file = f"{memory}/memory.swap.current" if (memory / "memory.swap.current").exists() else ""
+        # In cgroup v2, the group also exists if its memory is not accounted.
+        self.read_memory()
+
+    @classmethod
+    def for_docker(cls, pid: int) -> GroupMeter:
+        """Return the meter of the innermost Docker container around a process."""
+        if not (ids := re.findall("[0-9a-f]{64}", Path(f"/proc/{pid}/cgroup").read_text())):
+            raise FileNotFoundError(f"Process {pid} is in no control group of Docker")
+        return cls(pid, ids[-1])
+
+    def read_cpu_seconds(self) -> float:
+        content = _read_small_file(self._cpu_file)
+        return int(content) / 1e9 if self._is_v1 else int(content.partition(b"usage_usec")[2].split()[0]) / 1e6
+
+    def read_memory(self) -> int:
+        """Return the bytes that the kernel cannot drop: private memory, shared memory and swap."""
+        pattern = _MEMORY_V1 if self._is_v1 else _MEMORY_V2
+        swap = int(_read_small_file(self._swap_file)) if self._swap_file else 0
+        return swap + sum(map(int, pattern.findall(b"\n" + _read_small_file(self._memory_file))))
+
+
+def _read_small_file(path: str) -> bytes:
+    with open(path, "rb", buffering=0) as file:
+        return file.read(8192)
