@@ -14,6 +14,7 @@ import ssl
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -23,6 +24,7 @@ from typing import NamedTuple
 import pytest
 
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
+from mesosctl.runtime.ingress.exporter import SLOW_SECONDS
 from mesosctl.runtime.ingress.listeners import list_ports_of
 from mesosctl.shared.marathon_model import App
 from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
@@ -50,7 +52,9 @@ class EchoHandler(BaseHTTPRequestHandler):
             return
         if self.path == "/held":
             task.release.wait(120)
-        self.send_response(200)
+        if self.path == "/slow":
+            task.release.wait(SLOW_SECONDS + 0.5)
+        self.send_response(500 if self.path == "/error" else 200)
         if self.path.startswith("/big/"):
             self.send_header("Set-Cookie", "a=" + "x" * int(self.path[5:]))
         self.end_headers()
@@ -121,7 +125,8 @@ class Ingress:
         self.file("settings.json", json.dumps(self.usual | changes))
 
     def start(self):
-        self.process = subprocess.Popen(self.command)
+        with (self.folder / "requests.log").open("a") as log:
+            self.process = subprocess.Popen(self.command, stdout=log)
         self.sync()
 
     def stop(self):
@@ -201,6 +206,37 @@ def running_ingress(tmp_path_factory):
 def ingress(running_ingress):
     yield running_ingress
     running_ingress.configure()
+
+
+# Metrics and the log
+
+
+def test_requests_are_counted_across_reloads_and_the_bad_ones_are_logged(ingress):
+    file, (task,) = ingress.folder / "ingress.prom", ingress.tasks()
+    ingress.configure(EDITION_1 | {"metrics_file": str(file)})
+    ingress.deploy("/polled", [task], VHOST="polled.example.com", TIMEOUT="300")
+    for balance in ("first", "random", "source"):
+        ingress.deploy("/shop/counted", [task], VHOST="counted.example.com", BALANCE=balance)
+        ingress.sync()
+        assert [ingress.ask("counted.example.com", path).status for path in ("/", "/error")] == [200, 500]
+    with ThreadPoolExecutor() as pool:
+        pool.map(ingress.ask, ("counted.example.com", "polled.example.com"), ["/slow"] * 2)
+        assert not ingress.probe()["/shop/counted"]["fault"]
+
+    expected = {
+        'mesos_ingress_responses_total{id="/shop/counted",code="2xx"} 4',
+        'mesos_ingress_responses_total{id="/shop/counted",code="5xx"} 3',
+        'mesos_ingress_slow_responses_total{id="/shop/counted"} 1',
+        'mesos_ingress_responses_total{id="/polled",code="2xx"} 1',
+        'mesos_ingress_slow_responses_total{id="/polled"} 0',
+    }
+    eventually(lambda: file.exists() and expected <= set(file.read_text().splitlines()), explain=file.read_text)
+    assert 'expiry_timestamp_seconds{file="cluster.pem",name="*.example.com"}' in file.read_text()
+    assert 'average_seconds{id="/shop/counted",port_index="0"} 0\n' not in file.read_text()
+
+    log = (ingress.folder / "requests.log").read_text().splitlines()
+    logged = [line.partition('"GET ')[2] for line in log if "shop_counted:0" in line]
+    assert logged == [f'{path} HTTP/1.1" instance=127.0.0.1:{task.server_port}' for path in ["/error"] * 3 + ["/slow"]]
 
 
 # Certificates

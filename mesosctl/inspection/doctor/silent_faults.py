@@ -8,6 +8,7 @@ from dataclasses import replace
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
+from mesosctl.inspection.doctor import failing_requests
 from mesosctl.inspection.probes import host_faults
 from mesosctl.inspection.probes.host_faults import (
     DOCKER_RULES,
@@ -28,16 +29,18 @@ STALE_FILTER = "stale-filter"
 
 
 def probe_hosts(run: Run, faulty_hosts: Collection[str]) -> Iterator[Problem]:
-    """Yield the hosts' restart loops and lost packet rules, and a warning for each edited runtime.
+    """Yield the hosts' restart loops and lost packet rules, and warnings about edited runtimes and failing requests.
 
     On the `faulty_hosts`, a loop of a component's main service is left out, because another cause covers it.
     """
 
     def build_script(host: Host) -> str:
         calls = (f'tell {probe.function} "$(echo $({probe.function}))"\n' for probe in _list_probes(host))
-        return host_faults.read_functions() + "".join(calls)
+        requests_query = failing_requests.QUERY if host.has(Role.INGRESS) else ""
+        return host_faults.read_functions() + "".join(calls) + requests_query
 
     answers = ask(run, "faults", build_script)
+    yield from failing_requests.find_warnings(answers)
     for host in run.alive:
         covered = {component.service for component in COMPONENTS} if host.name in faulty_hosts else set()
         for probe in _list_probes(host):

@@ -57,6 +57,14 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "requests-failing",
+        meaning="At least half of an app's requests through the ingress got a status of 500 or above, in the last "
+        "minute or the last five. This is a warning, because the cluster itself may be healthy.",
+        advice="Read `mesosctl app logs APP`. `mesosctl logs mesos-ingress` lists each failed request with the address "
+        "of its instance.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "names-unusable",
         meaning="Tasks on an agent cannot resolve the cluster's DNS names or connect to its virtual IP addresses, so "
         "they cannot reach other apps.",

@@ -97,7 +97,7 @@ class Haproxy:
         command = (settings.haproxy, "-W", "-S", f"{self._folder / _MASTER},mode,600", "-f", str(self._file))
         spec = ProgramSpec("haproxy", command, stop_signal=signal.SIGUSR1, stop_seconds=stop_seconds)
         self._program = (supervisor or Supervisor()).add(spec)
-        self._current_worker_pid: int | None = None
+        self.current_worker_pid: int | None = None
         """The pid of the worker that serves the most recently loaded configuration."""
 
     @property
@@ -143,7 +143,7 @@ class Haproxy:
         try:
             async with asyncio.timeout(START_SECONDS):
                 before = await self._begin_load()
-                self._current_worker_pid = await self._wait_for_new_worker(before)
+                self.current_worker_pid = await self._wait_for_new_worker(before)
         except TimeoutError:
             raise HaproxyError(f"HAProxy did not load its configuration within {START_SECONDS} seconds") from None
 
@@ -154,7 +154,7 @@ class Haproxy:
         request. Raises HaproxyError only if the current worker does not answer, or rejects a command.
         """
         processes = await self._query_processes()
-        if not processes or self._current_worker_pid not in processes.workers:
+        if not processes or self.current_worker_pid not in processes.workers:
             raise HaproxyError("HAProxy does not answer")
 
         for worker in processes.workers:
@@ -165,7 +165,7 @@ class Haproxy:
                 lines = ["no answer"] if reply is None else reply.splitlines()
                 # A successful command prints nothing, or reports what it has changed.
                 errors = [line for line in lines if line and not re.search("changed|no need to change", line)]
-                if errors and worker == self._current_worker_pid:
+                if errors and worker == self.current_worker_pid:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
     async def list_workers(self) -> list[int]:

@@ -8,5 +8,6 @@ HAProxy configuration, and `controller` applies it. Tasks are added and removed 
 other changes need a reload.
 
 Afterwards, `proofs` tests the host names and `reachability` tests the connections to the tasks. `findings` reports the
-results to Marathon and to `mesosctl status`. The package `acme` obtains and renews certificates.
+results to Marathon and to `mesosctl status`. The package `acme` obtains and renews certificates. `metrics` passes on
+what HAProxy's `exporter` has counted.
 """

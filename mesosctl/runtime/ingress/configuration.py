@@ -21,9 +21,10 @@ from typing import NamedTuple
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.balancing.haproxy import render_connection_limit
 from mesosctl.runtime.ingress.certificate_list import LIST_FILE
+from mesosctl.runtime.ingress.exporter import SLOW_SECONDS, render_exporter
 from mesosctl.runtime.ingress.health import HEALTH_PATH, render_health_backend
 from mesosctl.runtime.ingress.plan import WebPorts
-from mesosctl.runtime.ingress.proofs import PROBE_HEADER, ROUTE_HEADER, ProbeDepth
+from mesosctl.runtime.ingress.proofs import PROBE_HEADER, PROBE_STATUS, ROUTE_HEADER, ProbeDepth
 from mesosctl.runtime.ingress.settings import IngressPolicy, IngressSettings
 from mesosctl.shared.marathon_model.answers.serving import route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute
@@ -45,6 +46,11 @@ backend _acme
   http-request del-header ^(?!host$) -m reg
   option http-server-close
   server controller unix@/{CHALLENGE_SOCKET} maxconn 64"""
+
+# The formats of `option httplog` and `option tcplog`, followed by the task's address, because `%s` is only its slot.
+_HTTP_LOG = "%ci:%cp [%tr] %ft %b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST %B %CC %CS %tsc %ac/%fc/%bc/%sc/%rc %sq/%bq %{+Q}r"
+_TCP_LOG = "%ci:%cp [%t] %ft %b/%s %Tw/%Tc/%Tt %B %ts %ac/%fc/%bc/%sc/%rc %sq/%bq"
+_LOGGED_TASK = "instance=%si:%sp"
 
 _TUNNEL_SECONDS = 3600
 _MAX_PROXY_HOPS = 3
@@ -72,6 +78,7 @@ class ProxyContext(NamedTuple):
     """The secret by which HAProxy recognizes a probe."""
     can_keep_idle: bool
     """Whether this HAProxy knows the option `idle-close-on-response`."""
+    has_exporter: bool = True
 
 
 def render(context: ProxyContext, backends: Sequence[ProxyBackend]) -> str:
@@ -83,6 +90,8 @@ def render(context: ProxyContext, backends: Sequence[ProxyBackend]) -> str:
         _render_http_port_frontend(context, [backend for backend in backends if backend.route.mode == "http"]),
         _render_tcp_port_frontend(settings, [backend for backend in backends if backend.route.mode == "tcp"]),
     ]
+    if context.has_exporter:
+        sections.append([render_exporter(settings.run_dir)])
     if settings.acme:
         sections.append([_ACME_BACKEND])
     sections += [_render_backend(settings, backend) for backend in backends]
@@ -97,14 +106,14 @@ global
   group {settings.user}
   chroot {settings.run_dir}/empty
   stats socket {settings.run_dir}/worker.sock mode 600 level admin expose-fd listeners
-  log stdout format short daemon
+  log stdout format short daemon notice
 {render_connection_limit()}
   noreuseport
   hard-stop-after 1h
   ssl-default-bind-options ssl-min-ver TLSv1.2
 defaults
   mode http
-  option dontlog-normal
+  option log-separate-errors
   option dontlognull
   option redispatch 1
   retries 3
@@ -115,6 +124,8 @@ defaults
   timeout http-keep-alive 5s
   timeout tunnel {_TUNNEL_SECONDS}s
 {render_health_backend(settings.run_dir)}
+backend _slow
+  stick-table type string len 1024 size 100k store conn_cnt
 backend _unknown_host
   http-request return status 404 content-type text/plain string "No app has this host name and path.\\n"
 """
@@ -184,7 +195,7 @@ def _render_probe_rules(token: str) -> Iterator[str]:
     """Yield the rules that recognize a probe by its secret token, and make the probe harmless.
 
     A probe bypasses all access restrictions, so it must not be able to change or read anything. The request is
-    rewritten to `OPTIONS /`, and the task's response is replaced by an empty 204.
+    rewritten to `OPTIONS /`, and the task's response is replaced by an empty one.
     """
     # The probe's header has the form DEPTH-TOKEN. The depth says whether the probe only tests HAProxy's routing, or
     # goes on to a task.
@@ -196,6 +207,7 @@ def _render_probe_rules(token: str) -> Iterator[str]:
     yield f"  http-request set-method OPTIONS if {_IS_PROBE}"
     yield f"  http-request set-pathq / if {_IS_PROBE}"
     yield f"  http-response return status 204 if {_IS_PROBE}"
+    yield f"  http-after-response set-status {PROBE_STATUS} if {_IS_PROBE} {{ status 204 }}"
 
 
 def _render_http_port_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
@@ -210,7 +222,7 @@ def _render_http_port_frontend(context: ProxyContext, backends: Sequence[ProxyBa
 def _render_tcp_port_frontend(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the frontend for the service ports of routes in TCP mode, if there are any."""
     if binds := list(_render_service_port_binds(settings, backends)):
-        yield "frontend _tcp_ports\n  mode tcp\n  log global\n  option tcplog"
+        yield f"frontend _tcp_ports\n  mode tcp\n  log global\n  log-format '{_TCP_LOG} {_LOGGED_TASK}'"
         yield from binds
         yield from _render_internal_mark(settings, "tcp-request content")
         yield "  use_backend %[so_name]"
@@ -236,7 +248,7 @@ def _render_binds(settings: IngressSettings, port: int, options: str = "") -> It
 def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the logging, timeout and header rules that both HTTP frontends have."""
     settings = context.settings
-    yield "  log global\n  option httplog"
+    yield from _render_http_logging(settings)
     if context.can_keep_idle:
         yield _KEEP_IDLE
 
@@ -248,6 +260,20 @@ def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBac
     yield from _render_client_rules(settings.policy)
     yield from _render_internal_mark(settings, "http-request")
     yield from _render_forwarding_headers(settings.policy)
+
+
+def _render_http_logging(settings: IngressSettings) -> Iterator[str]:
+    """Yield the rules that log failed and slow requests, and count the slow ones for `exporter`.
+
+    Other requests keep the level `info`, which is not logged. A route that has raised its timeout expects slow
+    responses, as in long polling.
+    """
+    yield f"  log global\n  log-format '{_HTTP_LOG} {_LOGGED_TASK}'"
+    yield "  http-request set-var(txn.began) date(0,ms)"
+    yield f"  acl slow date(0,ms),sub(txn.began) ge {SLOW_SECONDS * 1000}"
+    yield f"  acl patient be_server_timeout gt {settings.timeout * 1000}"
+    for action in ("set-log-level warning", "track-sc1 be_name table _slow"):
+        yield f"  http-response {action} if slow !patient !{_IS_PROBE}"
 
 
 def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:

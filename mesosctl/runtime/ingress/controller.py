@@ -39,9 +39,11 @@ from mesosctl.runtime.ingress.acme.renewal import CertificateRenewal
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice
 from mesosctl.runtime.ingress.configuration import KEEP_IDLE_TEST_CONFIGURATION, ProxyContext, render
 from mesosctl.runtime.ingress.culprits import find_culprits
+from mesosctl.runtime.ingress.exporter import render_exporter
 from mesosctl.runtime.ingress.feed import RouteFeed
 from mesosctl.runtime.ingress.findings import IngressFindings, list_busy_ports
 from mesosctl.runtime.ingress.health import HealthUrl
+from mesosctl.runtime.ingress.metrics import IngressMetrics
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.planner import Planner
 from mesosctl.runtime.ingress.reachability import TaskAddress
@@ -91,10 +93,12 @@ class IngressController:
         self._probe_token = secrets.token_hex(16)
         self._can_keep_idle = True
         """Whether this HAProxy knows the option that keeps idle connections open during a reload."""
+        self._has_exporter = True
         self._state = _ProxyState.NOT_STARTED
         self._applied: ProxyPlan | None = None
         """The plan that HAProxy loaded last, with the slots as they are now."""
         self._health = HealthUrl(self._settings.run_dir, self._haproxy, self._feed, lambda: self._applied)
+        self._metrics = IngressMetrics(self._haproxy, lambda: self._applied)
 
         self._hosts_to_retest: set[str] = set()
         """The host names that a reload may have affected, and that must be tested again."""
@@ -116,6 +120,9 @@ class IngressController:
         # Try a small configuration that uses the option. `check_configuration` returns an error message, or "" if
         # HAProxy accepts the configuration.
         self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TEST_CONFIGURATION)
+        if error := await self._haproxy.check_configuration(render_exporter(self._settings.run_dir)):
+            log.warning("requests are not counted, because this HAProxy has no Prometheus exporter: %s", error)
+            self._has_exporter = False
         async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listen():
             await self._serve()
 
@@ -126,6 +133,7 @@ class IngressController:
             keep_running(self._reporter.run),
             keep_running(self._confirmer.run),
             keep_running(self._health.watch),
+            keep_running(self._metrics.watch),
         ]
         try:
             await self._resume()
@@ -247,11 +255,12 @@ class IngressController:
         return await self._haproxy.check_configuration(render(self._make_context(plan), backends))
 
     def _make_context(self, plan: ProxyPlan) -> ProxyContext:
-        return ProxyContext(plan.settings, plan.ports, self._probe_token, self._can_keep_idle)
+        return ProxyContext(plan.settings, plan.ports, self._probe_token, self._can_keep_idle, self._has_exporter)
 
     async def _reload(self, plan: ProxyPlan) -> None:
         """Load the configuration of `plan`. `_check_configuration` has already written its list of certificates."""
         await self._refresh_running_slots()
+        await self._metrics.read_counters()
         await self._haproxy.load(render(self._make_context(plan), plan.backends))
         log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
         for trouble in plan.troubles:

@@ -165,7 +165,7 @@ class Planner:
                 troubles.append(f"HAProxy refuses {certificate.source} ({self.refused[certificate]})")
             return certificate not in self.refused
 
-        files = list(filter(is_loadable, _read_certificates(settings.certificates, troubles)))
+        files = list(filter(is_loadable, read_certificates(settings.certificates, troubles)))
 
         # `acme.own_certificates` lists the user's certificate files, and no ACME certificate is ordered for the names
         # in those files. Remove the unusable files from that list, so that their names get ACME certificates instead.
@@ -189,7 +189,7 @@ def _make_host_name_faults(route: IngressRoute, port_troubles: list[str]) -> lis
     ]
 
 
-def _read_certificates(paths: Iterable[str], troubles: list[str]) -> list[ServerCertificate]:
+def read_certificates(paths: Iterable[str], troubles: list[str]) -> list[ServerCertificate]:
     """Return the certificates in the given files. For each file that fails, append a message to `troubles`."""
     certificates = []
     for path in paths:

@@ -24,6 +24,8 @@ from mesosctl.shared.marathon_model.answers.serving import route_key
 
 SERVED_FILE = "served.json"
 PROBE_HEADER, ROUTE_HEADER = "mesosctl-probe", "mesosctl-route"
+PROBE_STATUS = 604
+"""The status of a successful probe. It is in no class of HTTP, so that probes do not count as an app's requests."""
 
 _ANSWER_SECONDS = 8.0
 _PARALLEL_PROBES = 32
@@ -195,9 +197,11 @@ async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | N
         status = (await _send_probe(served, port, name, ProbeDepth.TASK)).status
     except OSError as error:
         return ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
-    # Whatever a task answers to a probe, HAProxy turns the response into a 204. Any other status therefore comes from
-    # HAProxy itself, and means that no task has answered.
-    return None if status == 204 else ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: status {status}")
+    # Whatever a task answers to a probe, HAProxy replaces the status, with 204 up to mesosctl 0.8. Any other status
+    # therefore comes from HAProxy itself, and means that no task has answered.
+    if status in (PROBE_STATUS, 204):
+        return None
+    return ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: status {status}")
 
 
 async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _ProbeResponse:

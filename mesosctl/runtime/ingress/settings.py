@@ -62,6 +62,8 @@ class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
     """
     cookie_per_app: bool = False
     """Whether each app has its own cookie for sticky sessions."""
+    metrics_file: str = ""
+    """Where to write metrics for the node exporter, or "" in a cluster without monitoring."""
 
 
 class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):

@@ -28,6 +28,7 @@ from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import bundled_release
 from mesosctl.tasks.mesos.python import has_own_marathon
+from mesosctl.tasks.monitoring.programs import TEXTFILES
 from mesosctl.tasks.packages import balancers
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates import render
@@ -176,13 +177,15 @@ def _render_policy(cluster: Cluster) -> str:
     These settings cannot go into settings.json, because the controller of mesosctl 0.3 rejects them there.
     """
     declared = cluster.settings(Ingress)
-    document = {
+    document: dict[str, object] = {
         "trusted_proxies": declared.trusted_proxies,
         "private_ports": declared.private_ports,
         "strict_headers": declared.strict_headers or bool(declared.trusted_proxies),
         "strict_paths": declared.strict_paths,
         "cookie_per_app": declared.cookie_per_app,
     }
+    if cluster.with_role(Role.MONITORING):
+        document["metrics_file"] = f"{TEXTFILES}/ingress.prom"
     return json.dumps(document, indent=2) + "\n"
 
 
