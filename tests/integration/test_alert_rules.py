@@ -188,9 +188,122 @@ def test_notifications_are_failing_once_no_alertmanager_gets_through(rules: Rule
     rules.check(series, "NotificationsFailing", {"1m30s": [], "2m30s": firing})
 
 
+def ingress(good: str, bad: str = "0x99", slow: str = "0x99") -> dict[str, str]:
+    labels = 'cluster="c",host="m1",id="/web"'
+    return {
+        f'mesos_ingress_responses_total{{{labels},code="2xx"}}': good,
+        f'mesos_ingress_responses_total{{{labels},code="5xx"}}': bad,
+        f"mesos_ingress_slow_responses_total{{{labels}}}": slow,
+    }
+
+
+def count_up(every: int, start: int = 0, stop: int = 100) -> str:
+    """A counter that rises by one at every so many samples, from the sample `start` until before `stop`."""
+    return " ".join(str(len(range(start, min(sample + 1, stop), every))) for sample in range(100))
+
+
+def of_web(summary: str, severity: str) -> list[tuple[dict[str, str], str]]:
+    return [({"cluster": "c", "id": "/web", "severity": severity}, summary)]
+
+
+NEVER: dict[str, Any] = {f"{seconds}s": [] for seconds in range(0, 1500, 15)}
+ERRORS = of_web("The app /web answers many requests with a server error. Next: mesosctl app logs /web", "critical")
+OUTAGES = {
+    "busy": ingress("0+150x39 5850x59", "0x39 150+150x59"),
+    "one of three instances": ingress("0+150x39 5950+100x59", "0x39 50+50x59"),
+    "a request a minute": ingress(count_up(4, stop=40), count_up(4, start=40)),
+    "a request in two minutes": ingress(count_up(8, stop=40), count_up(8, start=40)),
+}
+HARMLESS = {
+    "idle": ingress("7x99", "500x99"),
+    "the only request fails": ingress("0x99", "0x39 1x59"),
+    "the first request of a new app fails": ingress("_x40 0x59", "_x40 0 1x58"),
+    "one percent": ingress("0+99x99", "0+1x99"),
+    "a release with a gap of 30 seconds": ingress("0+150x39 5850x1 6000+150x57", "0x39 200 400x58"),
+    "clients wait for the first release": ingress("0x2 15+15x96", "0 15 30x97"),
+    "the ingress restarts": ingress("9000+1x39 stale 0+1x58", "500x39 stale 0x58"),
+}
+
+
+@pytest.mark.parametrize("case", OUTAGES)
+def test_server_errors_fire_within_four_minutes(rules: Rules, case: str) -> None:
+    rules.check(OUTAGES[case], "AppServerErrors", {"10m": [], "14m": ERRORS, "20m": ERRORS})
+
+
+@pytest.mark.parametrize("case", HARMLESS)
+def test_server_errors_stay_quiet(rules: Rules, case: str) -> None:
+    rules.check(HARMLESS[case], "AppServerErrors", NEVER)
+
+
+def test_server_errors_are_resolved_only_by_several_good_minutes(rules: Rules) -> None:
+    rules.check(ingress("0x20 9+9x78", "0+9x20 180x78"), "AppServerErrors", {"7m": ERRORS, "10m": []})
+
+
+def test_slow_responses_fire_but_not_a_single_one(rules: Rules) -> None:
+    summary = "The app /web answers many requests after 5 seconds or more. Next: mesosctl app logs /web"
+    expected = {"10m": [], "14m": of_web(summary, "warning")}
+    rules.check(ingress(count_up(2), slow=count_up(2, start=40)), "AppSlowResponses", expected)
+    rules.check(ingress("0x39 1x59", slow="0x39 1x59"), "AppSlowResponses", NEVER)
+
+
+def test_second_memory_kill_fires_although_hours_and_hosts_apart(rules: Rules) -> None:
+    kills = 'mesos_app_memory_kills_total{{cluster="c",host="{}",id="/web"}}'
+    # The first agent restarts after its kill.
+    series = {kills.format("a1"): "0 1x99 0x400", kills.format("a2"): "_x2 0x477 1x20"}
+    summary = "/web was repeatedly killed for exceeding its memory in the last 6 hours. Next: mesosctl app history /web"
+    rules.check(series, "AppOutOfMemory", {"1m": [], "119m": [], "121m": of_web(summary, "warning")})
+
+
+@pytest.mark.parametrize(
+    ("days", "severity", "left"),
+    [(30, "", ""), (20.5, "warning", "20 days left"), (3.5, "critical", "3 days left"), (-2, "critical", "expired")],
+)
+def test_certificate_of_the_ingress_fires_once_for_all_hosts(
+    rules: Rules, days: float, severity: str, left: str
+) -> None:
+    expiry = 'mesos_ingress_certificate_expiry_timestamp_seconds{{cluster="c",host="{}",name="a.example"}}'
+    series = {expiry.format(host): f"{days * 86400}+0x3 stale" for host in ("m1", "m2")}
+    advice = "renew it if it is in ingress.certificates, and run mesosctl bootstrap"
+    labels = {"cluster": "c", "name": "a.example", "severity": severity}
+    firing = [(labels, f"The ingress's certificate for a.example has {left}. Next: {advice}")]
+    rules.check(series, "IngressCertificateExpiresSoon", {"1m": firing if severity == "warning" else []})
+    rules.check(series, "IngressCertificateExpiring", {"1m": firing if severity == "critical" else []})
+
+
+def disk(**values: str) -> dict[str, str]:
+    values = {"size_bytes": "10000x99", "readonly": "0x99"} | values
+    return {f'node_filesystem_{name}{{host="m1",mountpoint="/srv"}}': samples for name, samples in values.items()}
+
+
+def of_disk(summary: str) -> list[tuple[dict[str, str], str]]:
+    return [({"host": "m1", "mountpoint": "/srv", "severity": "warning"}, f"/srv on m1 {summary}")]
+
+
+def test_disk_fires_below_a_tenth_of_its_space_or_inodes(rules: Rules) -> None:
+    series = disk(avail_bytes="1100x19 900x79", files="100x99", files_free="11x19 9x79")
+    for alert, what in (("DiskAlmostFull", "space"), ("DiskLowOnInodes", "inodes")):
+        rules.check(series, alert, {"7m": [], "8m": of_disk(f"has 9% of its {what} left. Next: mesosctl doctor")})
+    rules.check(disk(files="0x99", files_free="0x99"), "DiskLowOnInodes", NEVER)  # as btrfs reports it
+
+
+def test_disk_fires_for_steady_growth_but_not_for_one_large_write(rules: Rules) -> None:
+    firing = of_disk("will be full within 4 hours at this rate. Next: mesosctl volume list")
+    rules.check(disk(avail_bytes="6000-10x99"), "DiskFillingUp", {"14m": [], "16m": firing})
+    rules.check(disk(avail_bytes="6000-1x99"), "DiskFillingUp", NEVER)
+    rules.check(disk(avail_bytes="6000x9 2000x89"), "DiskFillingUp", NEVER)
+
+
+def test_services_of_a_dead_host_are_not_said_to_run(rules: Rules) -> None:
+    service, node = 'up{host="m1",job="marathon"}', 'up{host="m1",job="node"}'
+    rules.check({service: "1x3 0x95", node: "1x4 0x94"}, "ServiceNotAnswering", NEVER)
+    firing = [({"host": "m1", "job": "marathon", "severity": "critical"}, "marathon runs on m1, but does not answer")]
+    rules.check({service: "0x9", node: "1x9"}, "ServiceNotAnswering", {"1m": firing})
+
+
 @pytest.mark.parametrize("secure", [True, False])
 def test_programs_accept_their_configurations(tmp_path: Path, secure: bool) -> None:
     alerts: dict[str, Any] = {"webhooks": ["https://hooks.example.com/a?b=c", "http://[::1]:1"], "mail": MAIL}
+    alerts["heartbeat"] = "http://127.0.0.1:1/alive"
     cluster = load(tmp_path, alerts, secure=secure, proxy=PROXY, alertmanagers=["alerts.example.com:9093"])
     for path, file in files(cluster).items():
         copy = tmp_path / path[1:]

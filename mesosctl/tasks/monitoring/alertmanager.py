@@ -38,6 +38,8 @@ FILES = (*_PRIVATE_FILES, START_SCRIPT)
 INTEGRATIONS = {"webhook": "webhook", "email": "mail"}
 """Maps Alertmanager's name for each kind of receiver (an "integration") to mesosctl's name for it."""
 TEST_ALERT = "TestAlert"
+HEARTBEAT_ALERT = "Heartbeat"
+"""This alert always fires, and goes only to `monitoring.alerts.heartbeat`."""
 _MAIL_SUBJECT = (
     "[{{ .Status | toUpper }}] {{ .CommonLabels.cluster }}: {{ if eq (len .Alerts) 1 }}"
     "{{ .CommonAnnotations.summary }}{{ else }}{{ .CommonLabels.alertname }} ({{ len .Alerts }} alerts){{ end }}"
@@ -66,7 +68,7 @@ def runs_on(cluster: Cluster, host: Host) -> bool:
 def count_receivers(cluster: Cluster) -> dict[str, int]:
     """Return the number of receivers of each kind, such as {"webhook": 2, "email": 1}. Unused kinds are left out."""
     alerts = cluster.settings(Monitoring).alerts
-    counts = {"webhook": len(alerts.webhooks), "email": int(bool(alerts.mail))}
+    counts = {"webhook": len(alerts.webhooks) + bool(alerts.heartbeat), "email": int(bool(alerts.mail))}
     return {integration: count for integration, count in counts.items() if count}
 
 
@@ -204,18 +206,27 @@ def _build_configuration(cluster: Cluster) -> dict[str, Any]:
         "email_configs": [_build_email_config(alerts.mail)] if alerts.mail else [],
     }
 
+    # The alert of `mesosctl alert test` is sent at once. The label "..." turns grouping off.
+    test_route = {"matchers": [f"alertname={TEST_ALERT}"], "group_by": ["..."], "group_wait": "1s"}
     route = {
         "receiver": receiver["name"],
         "group_by": ["cluster", "alertname"],
         "group_wait": "10s",
         "group_interval": "30s",
         "repeat_interval": f"{alerts.repeat}h",
-        # The alert of `mesosctl alert test` is sent at once. The label "..." turns grouping off.
-        "routes": [{"matchers": [f"alertname={TEST_ALERT}"], "group_by": ["..."], "group_wait": "1s"}],
+        "routes": [test_route],
     }
 
+    receivers = [receiver]
+    if alerts.heartbeat:
+        webhook = _build_webhook_config(cluster, alerts.heartbeat.reveal()) | {"send_resolved": False}
+        receivers.append({"name": "heartbeat", "webhook_configs": [webhook]})
+        # The heartbeat is repeated at every second `group_interval`. Its URL gets the test alert too.
+        regular = {"matchers": [f"alertname={HEARTBEAT_ALERT}"], "receiver": "heartbeat", "repeat_interval": "45s"}
+        route["routes"] = [regular, test_route | {"receiver": "heartbeat", "continue": True}, test_route]
+
     # Only the test alert depends on this timeout. For all other alerts, Prometheus says when they end.
-    return {"global": {"resolve_timeout": "1m"}, "route": route, "receivers": [receiver]}
+    return {"global": {"resolve_timeout": "1m"}, "route": route, "receivers": receivers}
 
 
 def _build_webhook_config(cluster: Cluster, url: str) -> dict[str, Any]:

@@ -142,7 +142,7 @@ def parse_status(answer: PrintedValues) -> PrometheusState:
         ready=bool(alerts),  # a Prometheus that is ready answers with {"alerts": […]}, even if the list is empty
         targets=_read_count(targets),
         down=_read_count(down),
-        alerts=tuple(sorted(set(firing))),
+        alerts=tuple(sorted(set(firing) - {alertmanager.HEARTBEAT_ALERT})),
         alertmanager=" 200 " in status_line if host else None,
         undelivered=tuple(_describe_failed_deliveries(answer, host)),
     )

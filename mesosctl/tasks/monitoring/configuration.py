@@ -16,7 +16,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.support.expiry import WARNING_PERIOD
+from mesosctl.support.expiry import INGRESS_WARNING_PERIOD, WARNING_PERIOD
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
 from mesosctl.tasks.marathon import configuration as marathon
@@ -99,6 +99,9 @@ class Rules(NamedTuple):
     backup_overdue_seconds: int
     sends_alerts: bool
     """Whether the inventory lists receivers for alerts."""
+    sends_heartbeat: bool
+    has_ingress: bool
+    ingress_notice_days: int
     workload_alerts: tuple[WorkloadAlert, ...]
 
 
@@ -251,6 +254,9 @@ def _make_rule_values(cluster: Cluster) -> Rules:
         notice_days=WARNING_PERIOD.days,
         backup_overdue_seconds=cluster.backups.overdue_seconds,
         sends_alerts=cluster.settings(Monitoring).alerts.has_receivers,
+        sends_heartbeat=cluster.settings(Monitoring).alerts.heartbeat is not None,
+        has_ingress=bool(cluster.with_role(Role.INGRESS)),
+        ingress_notice_days=INGRESS_WARNING_PERIOD.days,
         workload_alerts=WORKLOAD_ALERTS if has_workload_metrics else (),
     )
 

@@ -86,6 +86,11 @@ def _check_mail(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -
             reader.report_at_path((*path, key), f"`{key}` needs TLS", expected=f"no `tls: false`, or no `{key}`")
 
 
+def _check_alerts(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
+    if values.get("heartbeat") and not (values.get("webhooks") or values.get("mail")):
+        reader.report_at_path((*path, "heartbeat"), "`heartbeat` needs `webhooks` or `mail`")
+
+
 @frozen(kw_only=True)
 class Mail:
     """The section `monitoring.alerts.mail`."""
@@ -126,6 +131,12 @@ class Alerts:
         example="[env:ALERT_WEBHOOK]",
     )
     mail: Mail | None = setting(None, Section(Mail, finish=_check_mail), "Send alerts by mail.")
+    heartbeat: Secret | None = setting(
+        None,
+        WebhookKind(),
+        "A URL that receives a POST every minute, so that an outside service notices when monitoring is down.",
+        example="env:HEARTBEAT_URL",
+    )
     repeat: int = setting(4, Integer(1, 96), "Hours after which an alert that still fires is sent again.")
     port: int = setting(9093, form.PORT, "Port of Alertmanager.")
     gossip_port: int = setting(9094, form.PORT, "Port at which several Alertmanagers agree on who sends an alert.")
@@ -151,7 +162,7 @@ class Monitoring:
     )
     alerts: Alerts = setting(
         Alerts(),
-        Section(Alerts),
+        Section(Alerts, finish=_check_alerts),
         "Where alerts are sent. If you set `webhooks` or `mail`, the monitoring hosts also run Alertmanager.",
     )
     prometheus: Tarball | None = setting(
@@ -166,6 +177,6 @@ class Monitoring:
 
     @property
     def secrets(self) -> tuple[Secret, ...]:
-        """The secrets in this section: the webhooks and the mail password."""
+        """The secrets in this section: the webhooks, the heartbeat and the mail password."""
         mail = self.alerts.mail
-        return (*self.alerts.webhooks, *([mail.password] if mail and mail.password else []))
+        return (*self.alerts.webhooks, *filter(None, (self.alerts.heartbeat, mail.password if mail else None)))

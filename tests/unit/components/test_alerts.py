@@ -61,6 +61,15 @@ def test_urls_and_passwords_are_masked_and_only_in_private_files(tmp_path: Path,
     assert {"https://hooks.example.com/hook-s3cret", LOGIN["password"]} <= set(list_secret_texts(cluster))
 
 
+def test_heartbeat_exists_only_with_its_url_and_reaches_no_other_receiver(tmp_path: Path) -> None:
+    assert alertmanager.HEARTBEAT_ALERT not in files(load(tmp_path, WEBHOOK))[configuration.RULES].content
+    cluster = load(tmp_path, WEBHOOK | {"heartbeat": "http://10.0.0.9/alive"})
+    assert f"alert: {alertmanager.HEARTBEAT_ALERT}\n" in files(cluster)[configuration.RULES].content
+    route = yaml.safe_load(files(cluster)[alertmanager.CONFIGURATION].content)["route"]["routes"][0]
+    assert (route["matchers"], route["receiver"], route.get("continue")) == (["alertname=Heartbeat"], "heartbeat", None)
+    assert "http://10.0.0.9/alive" in list_secret_texts(cluster)
+
+
 def test_webhooks_use_the_proxy_of_their_scheme_unless_no_proxy_covers_them(tmp_path: Path) -> None:
     urls = ["https://a.example.com/", "http://a.example.com/", "https://A.corp.example/", "http://192.168.1.1:81/"]
     webhooks = receiver(load(tmp_path, {"webhooks": urls}, proxy=PROXY))["webhook_configs"]
@@ -119,6 +128,7 @@ def test_unprotected_alertmanager_listens_on_loopback_and_still_needs_a_login(tm
         ({"mail": MAIL | {"to": ["{{ .x }}@example.com"]}}, "is not a mail address"),
         ({"mail": MAIL | {"password": None}}, "`username` needs `password`"),
         ({"mail": MAIL | {"tls": False}}, "`password` needs TLS"),
+        ({"heartbeat": "https://a.example.com/s3cret"}, "`heartbeat` needs `webhooks` or `mail`"),
         (WEBHOOK | {"port": 9090}, "9090"),
     ],
 )
