@@ -165,6 +165,10 @@ argument_specs:
                         type: str
                         description: 'The file with the SMTP server''s CA certificate, if the hosts do not
                           trust it already. Example: C(mail-ca.pem).'
+                  heartbeat:
+                    type: str
+                    description: 'A URL that receives a POST every minute, so that an outside service notices
+                      when monitoring is down. A secret: take it from a vault, or write C(env:NAME) or C(file:PATH).'
                   repeat:
                     type: int
                     description: 'Hours after which an alert that still fires is sent again. Range: 1-96.'
