@@ -98,7 +98,7 @@ class IngressController:
         self._applied: ProxyPlan | None = None
         """The plan that HAProxy loaded last, with the slots as they are now."""
         self._health = HealthUrl(self._settings.run_dir, self._haproxy, self._feed, lambda: self._applied)
-        self._metrics = IngressMetrics(self._haproxy, lambda: self._applied)
+        self._metrics = IngressMetrics(self._settings.run_dir, self._haproxy, lambda: self._applied)
 
         self._hosts_to_retest: set[str] = set()
         """The host names that a reload may have affected, and that must be tested again."""
@@ -260,8 +260,8 @@ class IngressController:
     async def _reload(self, plan: ProxyPlan) -> None:
         """Load the configuration of `plan`. `_check_configuration` has already written its list of certificates."""
         await self._refresh_running_slots()
-        await self._metrics.read_counters()
-        await self._haproxy.load(render(self._make_context(plan), plan.backends))
+        async with self._metrics.count_across_reload():
+            await self._haproxy.load(render(self._make_context(plan), plan.backends))
         log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
         for trouble in plan.troubles:
             log.error("%s", trouble)

@@ -6,11 +6,12 @@ HAProxy also counts the slow responses of each backend in a stick table.
 
 from __future__ import annotations
 
+import asyncio
 import re
+import socket
 from collections import Counter
+from contextlib import suppress
 from typing import NamedTuple
-
-import aiohttp
 
 from mesosctl.runtime.balancing.haproxy import Haproxy
 
@@ -18,7 +19,7 @@ SLOW_SECONDS = 5
 SLOW = "slow"
 STATUS_CLASSES = ("1xx", "2xx", "3xx", "4xx", "5xx")
 _SOCKET = "counts.sock"
-_TIMEOUT = aiohttp.ClientTimeout(total=2)
+_READ_SECONDS = 3
 """This is short, because a reload waits for the last reading of the old worker."""
 _RESPONSES = re.compile(r'\nhaproxy_backend_http_responses_total\{proxy="([^"]+)",code="(\dxx)"\} (\d+)')
 _RESPONSE_TIME = re.compile(r'\nhaproxy_backend_response_time_average_seconds\{proxy="([^"]+)"\} (\S+)')
@@ -46,20 +47,30 @@ frontend _metrics
 """
 
 
-async def read_exporter(run_dir: str, haproxy: Haproxy) -> WorkerReading | None:
-    """Return the counters of the current worker, or None if it does not answer."""
-    connector = aiohttp.UnixConnector(f"{run_dir}/{_SOCKET}")
+def connect_to_exporter(run_dir: str) -> socket.socket:
+    """Return a socket for one reading. If HAProxy is not listening, it is the reading that fails."""
+    connection = socket.socket(socket.AF_UNIX)
+    connection.setblocking(False)
+    with suppress(OSError):
+        connection.connect(f"{run_dir}/{_SOCKET}")
+    return connection
+
+
+async def read_exporter(connection: socket.socket, haproxy: Haproxy, pid: int) -> WorkerReading | None:
+    """Return the counters of the worker `pid`, or None if it does not answer on this connection."""
+    response = bytearray()
     try:
-        async with aiohttp.ClientSession(connector=connector, timeout=_TIMEOUT) as session:
-            response = await session.get("http://localhost/metrics?scope=backend", raise_for_status=True)
-            text = await response.text("ascii", errors="replace")
-    except (aiohttp.ClientError, OSError):
+        async with asyncio.timeout(_READ_SECONDS):
+            table = await haproxy.ask("show table _slow", pid)
+            connection.sendall(b"GET /metrics?scope=backend HTTP/1.0\r\n\r\n")
+            while chunk := await asyncio.get_running_loop().sock_recv(connection, 2**16):
+                response += chunk
+    except OSError:
         return None
 
-    pid = int(response.headers["worker"])
-    table = await haproxy.ask("show table _slow", pid)
+    text = response.decode(errors="replace")
     # Around a reload, another worker may answer.
-    if pid != haproxy.current_worker_pid or not table.startswith("# table"):
+    if f"\nworker: {pid}\r" not in text or not table.startswith("# table"):
         return None
 
     counts = Counter({(backend, kind): int(count) for backend, kind, count in _RESPONSES.findall(text)})

@@ -7,10 +7,11 @@ the requests of the last minutes, for `mesosctl doctor`.
 from __future__ import annotations
 
 import asyncio
+import socket
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import msgspec
@@ -18,7 +19,14 @@ import msgspec
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.haproxy import Haproxy
 from mesosctl.runtime.http.prometheus import Exposition
-from mesosctl.runtime.ingress.exporter import SLOW, SLOW_SECONDS, STATUS_CLASSES, WorkerReading, read_exporter
+from mesosctl.runtime.ingress.exporter import (
+    SLOW,
+    SLOW_SECONDS,
+    STATUS_CLASSES,
+    WorkerReading,
+    connect_to_exporter,
+    read_exporter,
+)
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.planner import read_certificates
 
@@ -75,7 +83,8 @@ class RequestCounts:
 class IngressMetrics:
     """Reads HAProxy's counters regularly, and keeps the two files up to date."""
 
-    def __init__(self, haproxy: Haproxy, get_plan: Callable[[], ProxyPlan | None]) -> None:
+    def __init__(self, run_dir: str, haproxy: Haproxy, get_plan: Callable[[], ProxyPlan | None]) -> None:
+        self._run_dir = run_dir
         self._haproxy = haproxy
         self._get_plan = get_plan
         self._counts = RequestCounts(time.monotonic())
@@ -85,7 +94,9 @@ class IngressMetrics:
     async def watch(self) -> None:
         try:
             while True:
-                await self.read_counters()
+                async with self._reading:
+                    with connect_to_exporter(self._run_dir) as connection:
+                        await self._add_counts(connection, self._haproxy.current_worker_pid)
                 if plan := self._get_plan():
                     self._replace_files(self._render_files(plan))
                 await asyncio.sleep(_READ_SECONDS)
@@ -93,17 +104,29 @@ class IngressMetrics:
             # After a stop or a rollback, the old figures would be shown for ever.
             self._replace_files({})
 
-    async def read_counters(self) -> None:
-        """Add HAProxy's latest counts. Call this before a reload, which would lose them."""
+    @asynccontextmanager
+    async def count_across_reload(self) -> AsyncIterator[None]:
+        """Save the counts of the worker that the block replaces.
+
+        An open connection keeps that worker alive for a last reading. It is also read beforehand, because a stopping
+        worker empties its stick tables, and in HAProxy 2.4 exports no backends.
+        """
         async with self._reading:
-            plan = self._get_plan()
-            if plan and (reading := await read_exporter(plan.settings.run_dir, self._haproxy)):
-                apps = {backend.name: backend.route.app for backend in plan.backends if backend.route.mode == "http"}
-                self._counts.add(reading, apps, time.monotonic())
+            worker = self._haproxy.current_worker_pid
+            with connect_to_exporter(self._run_dir) as first, connect_to_exporter(self._run_dir) as last:
+                await self._add_counts(first, worker)
+                yield
+                await self._add_counts(last, worker)
+
+    async def _add_counts(self, connection: socket.socket, worker: int | None) -> None:
+        plan = self._get_plan()
+        if plan and worker and (reading := await read_exporter(connection, self._haproxy, worker)):
+            apps = {backend.name: backend.route.app for backend in plan.backends if backend.route.mode == "http"}
+            self._counts.add(reading, apps, time.monotonic())
 
     def _render_files(self, plan: ProxyPlan) -> dict[Path, bytes]:
         periods = [self._counts.summarize(seconds, time.monotonic()) for seconds in _PERIOD_SECONDS]
-        files = {Path(plan.settings.run_dir, REQUESTS_FILE): msgspec.json.encode(periods) + b"\n"}
+        files = {Path(self._run_dir, REQUESTS_FILE): msgspec.json.encode(periods) + b"\n"}
         if metrics_file := plan.settings.policy.metrics_file:
             files[Path(metrics_file)] = _format_metrics(self._counts, plan).encode()
         return files
