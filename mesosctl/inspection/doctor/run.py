@@ -162,9 +162,10 @@ def examine(run: Run, *, probe: bool) -> Examination:
     ]
     causes += client_results.find_causes(troubled_apps={app.id for app in status.troubled_apps})
 
-    # Report stored data that a server could not use, stopped Docker engines, and agents that the master cannot reach.
+    # Report stored data that a server could not use, faulty Docker engines, and agents that the master cannot reach.
     causes += work_causes.find_set_aside_items(status)
     causes += work_causes.find_stopped_docker_engines(cluster, run.facts, status)
+    causes += work_causes.find_broken_runtimes(status.troubled_apps)
     if not status.disasters:
         causes += work_causes.find_cut_off_agents(status, _list_affected_hostnames(cluster, causes))
 

@@ -11,6 +11,7 @@ An app that is broken through its own fault is not a cause. `doctor` only lists 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -33,6 +34,11 @@ from mesosctl.tasks.ports import list_outgoing_connections
 
 JOB_BLOCKED = "job-blocked"
 
+_RUNTIME_FAULT = re.compile(
+    r"namespace \{.*\} does not exist|failed to start shim|unable to retrieve OCI runtime error"
+    r"|OCI runtime create failed: \S+ did not terminate successfully"
+)
+"""Matches Docker's errors for a runc or containerd that is too old, missing or crashing. They have no error codes."""
 _LACK_OF_AGENTS_REASONS = ("resources", "ports", "constraint", "no-offers")
 """The reasons for waiting that one more agent might remove."""
 _OWN_FAULTS = (
@@ -104,6 +110,17 @@ def find_stopped_docker_engines(
         yield Problem(
             DOCKER_STOPPED, tuple(hosts), evidence, suggest_starting_docker(hosts), title="Docker is not running"
         )
+
+
+def find_broken_runtimes(troubled_apps: Iterable[Diagnosis]) -> Iterator[Problem]:
+    """Yield a cause for agents whose Docker engine runs, but cannot start containers."""
+    apps = [app for app in troubled_apps if app.failing and _RUNTIME_FAULT.search(app.failing.error)]
+    if hosts := tuple(sorted({host for app in apps for host in app.hosts})):
+        fix = (
+            "install versions of runc and containerd that suit this Docker; to see the present ones: "
+            f"mesosctl exec --limit {hosts[0]} -- docker version"
+        )
+        yield _make_app_cause("container-runtime", "the host's runtime cannot start containers", hosts, apps, fix)
 
 
 def find_cut_off_agents(status: ClusterStatus, explained_hosts: Collection[str]) -> Iterator[Problem]:

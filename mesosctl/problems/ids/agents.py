@@ -146,6 +146,12 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "container-runtime",
+        meaning="Docker is running on an agent, but runc or containerd fails to start containers.",
+        advice="Install versions of runc and containerd that suit the host's Docker. `docker version` lists all three.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "docker-restarted",
         meaning="Docker was restarted within the last hour, which stopped the containers on that host. This is only a "
         "warning, unless an app counts as failing because of it.",

@@ -27,7 +27,12 @@ from mesosctl.inspection.status.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.problems import Problem
 from mesosctl.security import certificates
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts, WaitingInstances
+from mesosctl.shared.marathon_model.answers.diagnosis import (
+    Diagnosis,
+    FailingInstances,
+    InstanceCounts,
+    WaitingInstances,
+)
 from mesosctl.support.expiry import Expiry
 from mesosctl.tasks.marathon import component as marathon
 from mesosctl.tasks.mesos import interpreter, master
@@ -203,6 +208,22 @@ def test_a_service_that_runs_but_cannot_work_is_not_green(host, works, fault, ca
     status = ClusterStatus(hosts=(parse_host_status(answer(*works, fault), host),))
     assert not status.green
     assert [each.id for each in diagnose(CLUSTER, {}, (), status)] == [cause]
+
+
+@pytest.mark.parametrize(
+    ("error", "is_hosts_fault"),
+    [
+        ('runc create failed: namespace {"time" ""} does not exist: unknown', True),
+        ('unable to retrieve OCI runtime error (open log.json): exec: "runc": executable file not found', True),
+        ('runc create failed: unable to start container process: exec: "serve": executable file not found', False),
+        ('runc create failed: sysctl "net.core.somaxconn" not allowed in host network namespace', False),
+    ],
+)
+def test_a_runtime_that_starts_no_container_is_not_the_fault_of_the_app(error, is_hosts_fault):
+    failing = FailingInstances(host="a1", error=f"failed to create shim task: OCI runtime create failed: {error}")
+    app = Diagnosis("/web", "app", "failing", InstanceCounts(1), cause="launch", failing=failing)
+    causes = work_causes.find_broken_runtimes([app])
+    assert [(cause.id, cause.hosts) for cause in causes] == [("container-runtime", ("a1",))] * is_hosts_fault
 
 
 def test_an_agent_without_its_docker_engine_is_not_green():
