@@ -34,12 +34,16 @@ class UsedImage(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     """The engine's id of the image."""
     digest: _Hash = ""
     """The digest by which other agents can pull the image. It is empty unless the image came from a registry."""
+    fingerprint: _Hash = ""
+    """Identifies the build in either of Docker's image stores. It is empty up to mesosctl 0.8."""
     problem: Annotated[str, msgspec.Meta(max_length=1000)] = ""
     """Why the agent had to use another image than it was asked to."""
 
     def is_same(self, other: UsedImage) -> bool:
         """Return whether both are the same build. Its variants for different processors share only their digest."""
-        return self.id == other.id or (bool(self.digest) and self.digest == other.digest)
+        has_same_digest = bool(self.digest) and self.digest == other.digest
+        has_same_content = bool(self.fingerprint) and self.fingerprint == other.fingerprint
+        return self.id == other.id or has_same_digest or has_same_content
 
 
 class ImageRequest(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):

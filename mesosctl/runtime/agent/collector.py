@@ -13,7 +13,7 @@ In one "round", the collector goes through the kinds of garbage. It begins with 
 miss least. It deletes an item only while the item's disk is under enough pressure:
 
     garbage                                                         is deleted at this pressure or higher
-    cached files, finished containers, unused images                FILLING
+    partial pulls, cached files, finished containers, unused images FILLING
     old sandboxes                                                   SHORT
     recent sandboxes, Docker's anonymous volumes, the trash         SHORT
     trash that is less than a day old                               FULL
@@ -44,7 +44,7 @@ from mesosctl.shared.disk_space import Amount, DiskSpace, Pressure
 
 log = logging.getLogger(__name__)
 
-_CHEAP_KINDS = (Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
+_CHEAP_KINDS = (Kind.PARTIAL_PULL, Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
 _VALUABLE_KINDS = (Kind.RECENT_SANDBOX, Kind.CONTAINER_WITH_DATA, Kind.TRASH, Kind.WAITING_DATA)
 """The valuable kinds, cheapest first. `Kind` is an ordered enum, so a more valuable kind compares as greater.
 

@@ -64,6 +64,7 @@ class DockerGarbage:
         """The engine's directory for volumes and logs."""
         self.image_store = _DEFAULT_ROOT
         """The engine's directory for images, and for the writable layers of containers."""
+        self._has_containerd_store = False
         self._directories_cached_until = -math.inf
 
     async def list_places(self) -> tuple[Path, ...]:
@@ -75,15 +76,20 @@ class DockerGarbage:
             self._directories_cached_until = self._monotonic() + _RETRY_SECONDS
             with suppress(OSError):
                 async with _engine_timeout(_INFO_SECONDS):
-                    self._root, self.image_store = _find_engine_directories(await self._engine.info())
+                    info = await self._engine.info()
+                self._root, self.image_store = _find_engine_directories(info)
+                self._has_containerd_store = info.has_containerd_store
                 self._directories_cached_until = self._monotonic() + _ASK_AGAIN_SECONDS
         return self._root, self.image_store
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Return the containers or images of this kind that could be deleted.
+        """Return the partial pulls, containers or images of this kind that could be deleted.
 
         If the engine does not answer, return one placeholder with `remove=None`, so that the collector waits.
         """
+        if kind is Kind.PARTIAL_PULL and self._has_containerd_store and self._images.partial_pulls.may_exist:
+            remove = None if self._images.partial_pulls.running_pulls else self._discard_partial_pulls
+            return [Garbage(kind, "layers", (self.image_store,), remove)]
         if kind not in (Kind.CONTAINER, Kind.IMAGE, Kind.CONTAINER_WITH_DATA):
             return []
         try:
@@ -94,6 +100,10 @@ class DockerGarbage:
         except OSError as error:
             log.warning("Cannot look for garbage: %s", error)
             return [Garbage(kind, "unknown", (self._root, self.image_store), remove=None)]
+
+    async def _discard_partial_pulls(self) -> None:
+        async with _engine_timeout(_REMOVAL_SECONDS):
+            await self._images.partial_pulls.discard()
 
     async def _list_unused_images(self) -> list[Garbage]:
         # An image is undecided if a framework has not answered yet whether it needs the image.

@@ -47,6 +47,10 @@ class Download:
     measure: Callable[[], Progress] = Progress
     """Returns the present progress. The downloader sets this when its turn has come."""
     progress: Progress = field(default_factory=Progress)
+    may_queue_silently: bool = False
+    """True for a pull into containerd's store. From Docker 29.7 on, it waits for other pulls without saying so."""
+    queued_at: float = -math.inf
+    """When other pulls last explained the silence of such a pull."""
 
 
 class Downloads:
@@ -110,14 +114,26 @@ class Downloads:
                 # This download has its own, longer limit. Those that wait for it must not give up earlier.
                 self._any_progressed_at = now
 
+        self._note_silent_queue(now)
         for download in list(self._active):
             # Docker downloads only three layers at a time, for all images together. A queue that moves has not stalled.
             is_queued = download.progress.phase is Phase.QUEUED
             progressed_at = max(download.progressed_at, self._any_progressed_at if is_queued else -math.inf)
-            if now - progressed_at > self._get_stall_limit(download):
+            if now - max(progressed_at, download.queued_at) > self._get_stall_limit(download):
                 self._active.remove(download)
                 download.abort()
         self._report()
+
+    def _note_silent_queue(self, now: float) -> None:
+        """Restart the time limit of each pull that may be waiting for another one."""
+        pulls = [download for download in self._active if download.may_queue_silently]
+        receiving = [pull for pull in pulls if pull.progress.phase is Phase.RECEIVING]
+        # Only data count as progress here, so that stalled pulls cannot keep each other alive.
+        has_new_data = any(pull.progressed_at == now and pull.progress.received_bytes for pull in receiving)
+        for pull in pulls if receiving else ():
+            # The limit for a first answer is shorter than the pauses that a slow pull may make.
+            if has_new_data or pull.progress.phase is Phase.CONNECTING:
+                pull.queued_at = self._any_progressed_at = now
 
     def _get_stall_limit(self, download: Download) -> float:
         if download.answer_seconds and download.progress.phase is Phase.CONNECTING:
@@ -131,6 +147,8 @@ class Downloads:
             framework, executor = self._get_agent().registry.find_container(download.container_id) or (None, None)
             if framework and executor and download_reports.is_requested_by(framework.info):
                 progress = download.progress
+                if download.queued_at > download.progressed_at and not progress.received_bytes:
+                    progress = Progress(Phase.QUEUED)
                 reports[framework.info_id].append(
                     DownloadReport(
                         task_ids=tuple(task.id for task in executor.tasks() if task.state != TaskState.TASK_RUNNING),

@@ -13,9 +13,10 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import META
-from mesosctl.runtime.agent.image_origins import shows_registry_origin
+from mesosctl.runtime.agent.image_origins import Origin, fetch_origin
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
+from mesosctl.runtime.docker.engine import Engine
 from mesosctl.runtime.docker.wrong_processor import is_foreign
 
 log = logging.getLogger(__name__)
@@ -47,10 +48,10 @@ class ForeignImages:
             except OSError as error:
                 log.warning("Cannot write %s: %s", self._path, error)
 
-    def should_pull_again(self, name: str, image: ImageSummary, engine: EngineInfo) -> bool:
+    async def should_pull_again(self, name: str, image: ImageSummary, engine: Engine, info: EngineInfo) -> bool:
         """Return whether to ask the registry for `name`, although the engine has `image` under that name."""
         is_pinned_by_digest = "@" in name
         if image.id not in self.failed or is_pinned_by_digest:
             return False
         # It may also have been pulled by hand.
-        return self._pulled.get(name) == image.id or shows_registry_origin(name, image, engine)
+        return self._pulled.get(name) == image.id or await fetch_origin(name, image, engine, info) is Origin.REGISTRY

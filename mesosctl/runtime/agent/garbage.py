@@ -18,6 +18,7 @@ from mesosctl.shared.disk_space import Amount
 class Kind(IntEnum):
     """The kinds of garbage, ordered from the cheapest to lose to the most valuable."""
 
+    PARTIAL_PULL = auto()
     CACHED_FILE = auto()
     CONTAINER = auto()
     IMAGE = auto()

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
+import re
 from contextlib import suppress
+from enum import Enum, auto
 from pathlib import Path
 
 import msgspec
@@ -11,12 +13,18 @@ import msgspec
 from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
-from mesosctl.runtime.docker.engine import split_image
+from mesosctl.runtime.docker.engine import Engine, split_image
 
 log = logging.getLogger(__name__)
 
 RECORD_FILE = f"{META}/images.origins"
 _MAX_RECORDS = 2000
+
+
+class Origin(Enum):
+    REGISTRY = auto()
+    LOCAL = auto()
+    UNKNOWN = auto()
 
 
 class ImageOrigins:
@@ -53,9 +61,17 @@ def find_digest(name: str, image: ImageSummary) -> str:
     return next((digest for repository, _, digest in references if repository == get_repository(name)), "")
 
 
-def shows_registry_origin(name: str, image: ImageSummary, engine: EngineInfo) -> bool:
-    """Return whether the engine itself shows that an image came from the registry of `name`.
+async def fetch_origin(name: str, image: ImageSummary, engine: Engine, info: EngineInfo) -> Origin:
+    """Ask the engine whether an image came from the registry of `name`. Raises EngineError.
 
     A digest shows that, except in containerd's store, where all images have one.
     """
-    return not engine.has_containerd_store and bool(find_digest(name, image))
+    if not info.has_containerd_store:
+        return Origin.REGISTRY if find_digest(name, image) else Origin.LOCAL
+
+    sources = await engine.list_pull_sources(image.id)
+    if sources is None:
+        return Origin.UNKNOWN
+    # containerd records a registry without its port.
+    spellings = {get_repository(name), re.sub(r":\d+/", "/", get_repository(name))}
+    return Origin.REGISTRY if spellings.intersection(map(get_repository, sources)) else Origin.LOCAL

@@ -31,6 +31,7 @@ from msgspec import field
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.agent.image_origins import get_repository
+from mesosctl.runtime.agent.partial_pulls import PartialPulls
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.protocol.basics import FrameworkID
@@ -88,6 +89,7 @@ class ImagePruner:
         self._path = Path(work_dir, RECORD_FILE)
         self._retention = retention or 0.0
         self._now = now
+        self.partial_pulls = PartialPulls(engine)
 
         self._record = PullRecord()
         with suppress(OSError, msgspec.MsgspecError):
@@ -135,8 +137,10 @@ class ImagePruner:
                 framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
             }
             pulled.used_at = self._now()
-            if name not in pulled.names or not frameworks_to_ask <= pulled.frameworks:
-                pulled.names.add(name)
+            # The framework may know only the id that this image has in another agent's store.
+            names = {name, image.fingerprint} if name == image.id and image.fingerprint else {name}
+            if not (names <= pulled.names and frameworks_to_ask <= pulled.frameworks):
+                pulled.names |= names
                 pulled.frameworks |= frameworks_to_ask
                 self._save()
 

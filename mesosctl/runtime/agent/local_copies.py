@@ -41,7 +41,7 @@ class LocalCopies:
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the copies that count as garbage of this kind. The collector asks for each kind in turn.
 
-        A copy whose script has died counts as a cached file, the kind that is deleted first. A copy that is still in
+        A copy whose script has died counts as a cached file, a kind that is deleted early. A copy that is still in
         use is returned for every kind, with `remove=None`. That value means "cannot be deleted yet", and makes the
         collector wait instead of deleting something more valuable.
         """

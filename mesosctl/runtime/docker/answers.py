@@ -6,6 +6,8 @@ writes null for empty lists. All fields except the ids are therefore optional.
 
 from __future__ import annotations
 
+import hashlib
+import json
 import logging
 from typing import Any, TypeVar
 
@@ -14,6 +16,9 @@ import msgspec
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
+
+_RUN_SETTINGS = ("Cmd", "Entrypoint", "Env", "ExposedPorts", "Labels", "StopSignal", "User", "Volumes", "WorkingDir")
+"""The settings of an image that all engines report. Their fingerprints are stored, so this list must not change."""
 
 
 class Mount(msgspec.Struct, frozen=True, rename="pascal"):
@@ -40,13 +45,36 @@ class ContainerSummary(msgspec.Struct, frozen=True, rename="pascal"):
         return next(filter(None, own_names), self.id)
 
 
+class RootFileSystem(msgspec.Struct, frozen=True, rename="pascal"):
+    layers: tuple[str, ...] = ()
+
+
+class PullSource(msgspec.Struct, frozen=True, rename="pascal"):
+    repository: str = ""
+
+
+class ImageIdentity(msgspec.Struct, frozen=True, rename="pascal"):
+    pull: tuple[PullSource, ...] = ()
+
+
 class ImageSummary(msgspec.Struct, frozen=True, rename="pascal"):
     id: str
     repo_tags: tuple[str, ...] = ()
     repo_digests: tuple[str, ...] = ()
     size: int = 0
     architecture: str = ""
-    """Such as `arm64`. It is missing from lists of images."""
+    """Such as `arm64`. This field and the following ones are missing from lists of images."""
+    config: dict[str, Any] = {}
+    root: RootFileSystem = msgspec.field(default=RootFileSystem(), name="RootFS")
+    identity: ImageIdentity = ImageIdentity()
+
+    @property
+    def fingerprint(self) -> str:
+        """A hash of the image's files and settings, or "". Unlike the id, it is the same in both image stores."""
+        # Some engines omit an empty setting, and others list it.
+        settings = [self.config.get(name) or None for name in _RUN_SETTINGS]
+        content = json.dumps([self.architecture, self.root.layers, settings], sort_keys=True)
+        return f"sha256:{hashlib.sha256(content.encode()).hexdigest()}" if self.root.layers else ""
 
     @property
     def tags(self) -> set[str]:

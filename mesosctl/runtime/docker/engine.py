@@ -14,6 +14,7 @@ import base64
 import contextlib
 import json
 import re
+import uuid
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from datetime import datetime
 from typing import Any, NamedTuple
@@ -29,6 +30,8 @@ Json = dict[str, Any]
 STDOUT, STDERR = 1, 2
 NEWEST_API_VERSION = 1, 51
 """The newest version of the API that this client knows (Docker 28.3)."""
+_IDENTITY_SINCE = 1, 53
+"""From this API version on, the engine reports from where an image was pulled."""
 _MAC_PER_NETWORK_SINCE = 1, 44
 """From this API version on, a container's MAC address is set per network."""
 _BAD_REQUEST, _NOT_FOUND, _CONFLICT = 400, 404, 409
@@ -78,12 +81,13 @@ class Engine:
     async def close(self) -> None:
         await self._session.close()
 
-    async def ping(self) -> None:
-        """Negotiate the version of the API. Raises EngineError if no engine answers."""
+    async def ping(self) -> tuple[int, int]:
+        """Negotiate the version of the API, and return the engine's newest. Raises EngineError if no engine answers."""
         async with self._send("GET", "/_ping") as answer:
             match = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
-        engine_version = (int(match[1]), int(match[2])) if match else None
-        self._version = min(NEWEST_API_VERSION, engine_version) if engine_version else NEWEST_API_VERSION
+        engine_version = (int(match[1]), int(match[2])) if match else NEWEST_API_VERSION
+        self._version = min(NEWEST_API_VERSION, engine_version)
+        return engine_version
 
     async def info(self) -> EngineInfo:
         """Return what `docker info` shows, such as the drivers for logs and for control groups."""
@@ -97,6 +101,20 @@ class Engine:
         details = await self._call_or_none("GET", f"/images/{quote(image)}/json")
         with self._decoding():
             return None if details is None else decode(details, ImageSummary)
+
+    async def list_pull_sources(self, id: str) -> list[str] | None:
+        """Return the repositories from which containerd's store has pulled an image, or None if it cannot tell."""
+        if await self.ping() < _IDENTITY_SINCE:
+            return None
+        # Other calls keep the older API, because 1.52 drops fields of containers that we pass on to frameworks.
+        async with self._send("GET", "/v{}.{}/images/{}/json".format(*_IDENTITY_SINCE, id)) as answer:
+            with self._decoding():
+                return [pull.repository for pull in decode(await answer.json(), ImageSummary).identity.pull]
+
+    async def release_pull_leases(self) -> None:
+        """Make containerd's store drop the layers of all unfinished pulls."""
+        # The engine does that whenever it prunes images. No image has this label, so none is removed.
+        await self._call("POST", "/images/prune", {"filters": json.dumps({"label": [uuid.uuid4().hex]})})
 
     async def list_images(self) -> list[ImageSummary]:
         """Return all images, including those without a name."""

@@ -51,10 +51,11 @@ class NeededImages:
         self._cached_images = cached_images
 
         needed = {image for _, images in cached_images.values() for image in images}
-        # The images behind a moving tag, such as `latest`, are needed by their ids.
+        # The images behind a moving tag, such as `latest`, are needed by their ids and fingerprints.
         for spec in list(self._marathon.specs.values()):
             if self._marathon.history.get_history(spec.id).images:
-                needed.update(pin.image.id for pin in self._marathon.images.list_needed(spec))
+                for pin in self._marathon.images.list_needed(spec):
+                    needed |= {pin.image.id, pin.image.fingerprint}
         # Add the images of the jobs. Internally, each job has an app definition.
         needed.update(*map(_list_images, self._marathon.jobs.apps))
         # During a deployment, instances of older versions may still be running. Their images are needed too, because

@@ -102,7 +102,7 @@ def one_of_each(percent: float) -> list[Thing]:
 
 
 @pytest.mark.parametrize(
-    ("percent", "kinds"), [(79, 0), (80.5, 1), (89, 3), (93.5, 4), (95.5, 6), (96.5, 7), (97.5, 8)]
+    ("percent", "kinds"), [(79, 0), (80.5, 1), (89, 4), (93.5, 4), (95.5, 6), (96.5, 7), (97.5, 8), (98.5, 9)]
 )
 def test_the_cheapest_things_go_first_and_only_as_many_as_needed(host: Host, percent: float, kinds: int) -> None:
     host.fill(percent, *one_of_each(1))
@@ -122,7 +122,7 @@ def test_only_the_disk_under_pressure_is_freed(host: Host) -> None:
 @pytest.mark.parametrize("percent", [96, 100])
 def test_data_stay_on_a_disk_that_they_cannot_relieve(host: Host, percent: float) -> None:
     host.fill(percent, *one_of_each(0.1))
-    assert host.collect() == [Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE, Kind.OLD_SANDBOX]
+    assert host.collect() == [Kind.PARTIAL_PULL, Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE, Kind.OLD_SANDBOX]
 
 
 def test_a_full_disk_gets_as_much_of_the_trash_as_lets_tasks_write_again(host: Host) -> None:

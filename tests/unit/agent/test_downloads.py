@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import json
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
@@ -17,6 +19,7 @@ from mesosctl.runtime.protocol.basics import Labels
 from tests.helpers.runtime.agent_bench import Bench, task
 
 MB = 2**20
+RECORDED = Path(__file__).parents[2] / "data/docker29"
 
 
 class Site:
@@ -31,9 +34,13 @@ class Site:
         self.progress: dict[str, Progress] = {}
         self.finish = asyncio.Event()
 
-    async def start(self, name: str, progress: Progress) -> asyncio.Task[None]:
+    async def start(
+        self, name: str, progress: Progress, *, uses_containerd: bool = False, answer_seconds: float | None = None
+    ) -> asyncio.Task[None]:
         async def download() -> None:
-            async with self.downloads.watch(self.bench.launched[-1].container_id, f"image {name}") as watched:
+            container_id = self.bench.launched[-1].container_id
+            async with self.downloads.watch(container_id, f"image {name}", answer_seconds) as watched:
+                watched.may_queue_silently = uses_containerd
                 watched.measure = lambda: self.progress[name]
                 await self.finish.wait()
 
@@ -95,6 +102,45 @@ def test_a_stalled_download_is_aborted(phase: Phase, flags: tuple[str, ...], lim
         with pytest.raises(DownloadStalled) as error:
             await download
         assert str(error.value) == f"The download of image a stalled: no progress for {limit} s ({state})"
+
+    asyncio.run(scenario())
+
+
+def replay_pull(store: str, messages: int) -> Progress:
+    """Return the progress after the first messages of a pull that Docker 29.7 has queued."""
+    pull = PullProgress()
+    for line in (RECORDED / f"queued-pull-{store}-store.txt").read_text().splitlines()[:messages]:
+        pull.add(json.loads(line.partition(" ")[2]))
+    return pull.summarize()
+
+
+# The pull of an image index waits before its first message.
+@pytest.mark.parametrize(("store", "messages"), [("classic", 6), *(("containerd", count) for count in (0, 1, 3, 5))])
+def test_a_queued_pull_waits_while_another_advances_and_no_longer(store: str, messages: int) -> None:
+    async def scenario() -> None:
+        site, uses_containerd = Site(), store == "containerd"
+        slow = await site.start("a", Progress(), uses_containerd=uses_containerd)
+        queued = await site.start("b", replay_pull(store, messages), uses_containerd=uses_containerd, answer_seconds=10)
+        for megabytes in range(5):
+            site.progress["a"] = Progress(Phase.RECEIVING, megabytes * MB)
+            await site.advance(50)
+        assert not queued.done()
+        assert site.list_reports()[-1].state == "waiting for other downloads"
+
+        await site.advance(30)
+        assert [type(pull.exception()) for pull in (slow, queued)] == [DownloadStalled] * 2
+
+    asyncio.run(scenario())
+
+
+def test_neither_a_file_nor_another_silent_pull_excuses_a_silent_registry() -> None:
+    async def scenario() -> None:
+        site = Site()
+        await site.start("file", Progress(Phase.RECEIVING, MB))
+        await site.start("a", Progress(Phase.CONNECTING), uses_containerd=True)
+        silent = await site.start("b", Progress(Phase.CONNECTING), uses_containerd=True, answer_seconds=10)
+        await site.advance(15)
+        assert "no progress for 10 s (waiting for the server)" in str(silent.exception())
 
     asyncio.run(scenario())
 

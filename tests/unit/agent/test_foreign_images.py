@@ -1,6 +1,8 @@
 """Which images for another processor are pulled again. tests/integration/test_docker_tasks.py uses a real engine."""
 
+import asyncio
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -11,6 +13,11 @@ from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
 CLASSIC = EngineInfo()
 CONTAINERD = EngineInfo(driver_status=(("driver-type", "io.containerd.snapshotter.v1"),))
 DIGEST = "web@sha256:1"
+
+
+def should_pull_again(images: ForeignImages, name: str, image: ImageSummary, info: EngineInfo) -> bool:
+    docker_28 = AsyncMock(list_pull_sources=AsyncMock(return_value=None))
+    return asyncio.run(images.should_pull_again(name, image, docker_28, info))
 
 
 @pytest.mark.parametrize(
@@ -28,7 +35,7 @@ def test_only_a_tag_from_a_registry_is_pulled_again(
 ) -> None:
     images = ForeignImages(str(tmp_path))
     images.failed.add("id")
-    assert images.should_pull_again(name, ImageSummary("id", repo_digests=digests), engine) is expected
+    assert should_pull_again(images, name, ImageSummary("id", repo_digests=digests), engine) is expected
 
 
 def test_the_agents_own_pull_is_remembered_after_a_restart(tmp_path: Path) -> None:
@@ -37,6 +44,6 @@ def test_the_agents_own_pull_is_remembered_after_a_restart(tmp_path: Path) -> No
     ForeignImages(str(tmp_path)).record_pull("web:1", image)
 
     images = ForeignImages(str(tmp_path))
-    assert not images.should_pull_again("web:1", image, CONTAINERD)
+    assert not should_pull_again(images, "web:1", image, CONTAINERD)
     images.failed.add("id")
-    assert images.should_pull_again("web:1", image, CONTAINERD)
+    assert should_pull_again(images, "web:1", image, CONTAINERD)

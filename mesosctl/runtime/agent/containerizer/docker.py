@@ -128,7 +128,7 @@ class DockerContainerizer:
         self._pulls = ImagePulls(
             flags, self.engine, self.images, downloads, self._engine_info, lambda: make_room(self.garbage.image_store)
         )
-        self._moving_tags = MovingTags(self._pulls, self.images, self._engine_info)
+        self._moving_tags = MovingTags(self.engine, self._pulls, self.images, self._engine_info)
 
         self._pending: set[asyncio.Task[None]] = set()
         """Calls to the engine that are running in the background."""

@@ -67,7 +67,9 @@ class ImagePulls:
         cached = None if docker.force_pull_image else await self.find_cached(docker.image, executor)
         if cached is None:
             await self.pull(docker.image, executor, if_missing=not docker.force_pull_image)
-        elif self.foreign_images.should_pull_again(docker.image, cached, await self._get_engine_info()):
+        elif await self.foreign_images.should_pull_again(
+            docker.image, cached, self._engine, await self._get_engine_info()
+        ):
             await self._replace_foreign_image(docker.image, executor, cached)
 
     async def find_cached(self, name: str, executor: ExecutorRecord) -> ImageSummary | None:
@@ -155,11 +157,13 @@ class ImagePulls:
 
         The disk can run full because an image may be larger than the space that the garbage collector keeps free.
         """
+        download.may_queue_silently = (await self._get_engine_info()).has_containerd_store
         for tries_left in reversed(range(_PULL_TRIES)):
             progress = PullProgress()
             download.measure = progress.summarize
             try:
-                await self._engine.pull(name, credentials, progress.add)
+                async with self._pruner.partial_pulls.track_pull():
+                    await self._engine.pull(name, credentials, progress.add)
                 return
             except EngineError as error:
                 may_retry = error.is_lack_of_space and tries_left > 0

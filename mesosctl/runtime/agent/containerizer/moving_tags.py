@@ -9,12 +9,13 @@ from typing import NamedTuple
 
 from mesosctl.runtime.agent.containerizer.image_pulls import ImagePulls
 from mesosctl.runtime.agent.downloads import DownloadStalled
-from mesosctl.runtime.agent.image_origins import find_digest, get_repository, shows_registry_origin
+from mesosctl.runtime.agent.image_origins import Origin, fetch_origin, find_digest, get_repository
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.records import ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.shares import Shares, owner_of
 from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
+from mesosctl.runtime.docker.engine import Engine
 from mesosctl.runtime.image_requests import ImageMode, ImageRequest, UsedImage
 from mesosctl.runtime.protocol.containers import ContainerInfo
 
@@ -23,6 +24,7 @@ log = logging.getLogger(__name__)
 _ANSWER_SECONDS = 10.0
 """How long a registry may take to answer if a cached image could be used instead."""
 _MAX_PROBLEM_CHARACTERS = 300
+_UNKNOWN_ORIGIN = "no registry was asked, as this Docker cannot tell if the image was loaded; update it on the agent"
 
 
 class _Refresh(NamedTuple):
@@ -34,8 +36,13 @@ class MovingTags:
     """Its methods raise LaunchError and EngineError. In all of them, `name` is the image's name in the task."""
 
     def __init__(
-        self, pulls: ImagePulls, pruner: ImagePruner, get_engine_info: Callable[[], Awaitable[EngineInfo]]
+        self,
+        engine: Engine,
+        pulls: ImagePulls,
+        pruner: ImagePruner,
+        get_engine_info: Callable[[], Awaitable[EngineInfo]],
     ) -> None:
+        self._engine = engine
         self._pulls = pulls
         self._pruner = pruner
         self._get_engine_info = get_engine_info
@@ -63,8 +70,9 @@ class MovingTags:
             log.warning("Using the cached image %s: %s", name, problem)
             with open_output(executor.directory, "stderr", executor.user) as stderr:
                 stderr.write(f"Using the cached image '{name}': {problem}\n".encode())
-        digest = find_digest(name, image) if await self._is_from_registry(name, image) else ""
-        return UsedImage(id=image.id, digest=digest, problem=problem[:_MAX_PROBLEM_CHARACTERS])
+        digest = find_digest(name, image) if await self._find_origin(name, image) is Origin.REGISTRY else ""
+        problem = problem[:_MAX_PROBLEM_CHARACTERS]
+        return UsedImage(id=image.id, digest=digest, fingerprint=image.fingerprint, problem=problem)
 
     async def _refresh(
         self, name: str, request: ImageRequest, executor: ExecutorRecord
@@ -72,7 +80,10 @@ class MovingTags:
         """Pull the tag again. Return the image to use instead of the tag's, and any problem."""
         tagged = await self._pulls.find_cached(name, executor)
         fallback = tagged or await self._find_requested(name, request.image, executor)
-        if fallback is None or not await self._is_from_registry(name, fallback):
+        origin = await self._find_origin(name, fallback) if fallback else None
+        if tagged and origin is Origin.UNKNOWN:
+            return tagged, _UNKNOWN_ORIGIN
+        if origin is not Origin.REGISTRY:
             return None, ""
 
         try:
@@ -103,12 +114,22 @@ class MovingTags:
             return None, ""
         if image := await self._find_requested(name, request.image, executor):
             return image, ""
-        if not request.image.digest or (tagged and not await self._is_from_registry(name, tagged)):
-            return None, ""
 
-        by_digest = f"{get_repository(name)}@{request.image.digest}"
-        problem = await self._try_to_pull(by_digest, executor, is_optional=tagged is not None)
-        return await self._pulls.find_cached(by_digest, executor), problem
+        problem = "the agent lacks the requested build, and no registry was asked" if tagged else ""
+        if request.image.digest and (tagged is None or await self._find_origin(name, tagged) is Origin.REGISTRY):
+            by_digest = f"{get_repository(name)}@{request.image.digest}"
+            problem = await self._try_to_pull(by_digest, executor, is_optional=tagged is not None)
+            image = await self._pulls.find_cached(by_digest, executor)
+        image = image or await self._find_by_fingerprint(request.image.fingerprint, executor)
+        return image, "" if image else problem
+
+    async def _find_by_fingerprint(self, fingerprint: str, executor: ExecutorRecord) -> ImageSummary | None:
+        """Search all images for a build whose id comes from an agent with the other image store."""
+        for listed in await self._engine.list_images() if fingerprint else ():
+            image = await self._pulls.find_cached(listed.id, executor)
+            if image and image.fingerprint == fingerprint:
+                return image
+        return None
 
     async def _find_requested(self, name: str, image: UsedImage, executor: ExecutorRecord) -> ImageSummary | None:
         cached = await self._pulls.find_cached(image.id, executor) if image.id else None
@@ -124,8 +145,10 @@ class MovingTags:
             return str(error)
         return ""
 
-    async def _is_from_registry(self, name: str, image: ImageSummary) -> bool:
-        return self._was_pulled_here(name, image) or shows_registry_origin(name, image, await self._get_engine_info())
+    async def _find_origin(self, name: str, image: ImageSummary) -> Origin:
+        if self._was_pulled_here(name, image):
+            return Origin.REGISTRY
+        return await fetch_origin(name, image, self._engine, await self._get_engine_info())
 
     def _was_pulled_here(self, name: str, image: ImageSummary) -> bool:
         # The pruner also knows the pulls of mesosctl 0.7 and earlier.
