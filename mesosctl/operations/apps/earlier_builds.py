@@ -8,13 +8,34 @@ from __future__ import annotations
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
+from mesosctl.errors import MesosctlError
+from mesosctl.shared.marathon_model.answers.status import AppOverview, WarningCode
 
 
 def list_earlier_builds(marathon: MarathonClient, spec: Spec) -> tuple[str, ...]:
     """Return those versions, the newest first."""
-    has_image = bool((spec.get("container") or {}).get("docker"))
-    overview = marathon.overview(spec["id"]) if has_image else None
+    overview = _fetch_overview(marathon, spec)
     return overview.earlier_builds if overview else ()
+
+
+def had_other_build(marathon: MarathonClient, earlier: Spec) -> bool:
+    """Return whether this version of an app ran another image than the app does now."""
+    overview = _fetch_overview(marathon, earlier)
+    # Marathon 0.8 reports only the earlier builds.
+    return overview is not None and get_configuration(earlier) in overview.differing_builds + overview.earlier_builds
+
+
+def require_restored_build(marathon: MarathonClient, spec: Spec) -> None:
+    """Raise MesosctlError if an app that was rolled back still runs another build on some agent."""
+    overview = _fetch_overview(marathon, spec)
+    for warning in overview.warnings if overview else ():
+        if warning.code == WarningCode.WITHDRAWN_BUILD:
+            raise MesosctlError(f"{spec['id']}: {warning.message}", fix=warning.fix)
+
+
+def _fetch_overview(marathon: MarathonClient, spec: Spec) -> AppOverview | None:
+    has_image = bool((spec.get("container") or {}).get("docker"))
+    return marathon.overview(spec["id"]) if has_image else None
 
 
 def get_configuration(spec: Spec) -> str:

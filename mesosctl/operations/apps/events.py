@@ -151,7 +151,8 @@ class AppReport:
         lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
         is_unchecked = any(warning.code == WarningCode.PORT_UNANSWERED for warning in self.access.warnings)
         is_unserved = self.access.unserved or self.stale_balancer_warnings
-        return not (self.doubts or is_unserved or is_unconfirmed or lacks_certificate or is_unchecked)
+        is_withdrawn = any(warning.code == WarningCode.WITHDRAWN_BUILD for warning in self.access.warnings)
+        return not (self.doubts or is_unserved or is_unconfirmed or lacks_certificate or is_unchecked or is_withdrawn)
 
 
 @frozen(kw_only=True)

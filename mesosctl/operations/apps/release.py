@@ -299,18 +299,8 @@ class AppsRelease:
         if remaining := [
             id for id in rollback_results if rollback_results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)
         ]:
-            # The failure detector ends the wait early if the old definitions fail too. It is "lenient" in that it does
-            # not require open ports.
-            failure_detector = self.tracker.make_lenient_failure_detector(
-                {change.id: change.before for change in self._plan.released}
-            )
-            self.tracker.watch(
-                remaining,
-                rollback_deployments,
-                f"roll back {', '.join(remaining)}",
-                WaitGoal(),
-                failure_detector=failure_detector,
-            )
+            definitions = {change.id: change.before for change in self._plan.released}
+            self.tracker.await_rollback(remaining, rollback_deployments, definitions, WaitGoal())
             reports = self.tracker.make_rollback_reports()
 
         if destroyed := [id for id in rollback_results if rollback_results[id] is RollbackResult.DESTROYED]:
@@ -360,15 +350,8 @@ def follow_automatic_rollback(tracker: DeploymentTracker, cause: DeploymentError
     is_complete = len(ids) == len(tracker.last.releases)
     tracker.emit(RollbackBegan(results=dict.fromkeys(ids, RollbackResult.RESTORED)))
 
-    detector = tracker.make_lenient_failure_detector({})
     try:
-        tracker.watch(
-            ids,
-            tracker.list_automatic_rollbacks(),
-            f"roll back {', '.join(ids)}",
-            WaitGoal(),
-            failure_detector=detector,
-        )
+        tracker.await_rollback(ids, tracker.list_automatic_rollbacks(), {}, WaitGoal())
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
         return make_failed_rollback_error(tracker.connection, cause, error, ())

@@ -132,10 +132,9 @@ def _roll_back_restart(
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if rollback else {}, secrets=secrets))
         if rollback:
             # If secrets were involved, the instances must also keep running for `options.stable` seconds, to show that
-            # the crashes have stopped. The failure detector ends the wait early if the rollback fails too.
+            # the crashes have stopped.
             goal = WaitGoal(stable_seconds=tracker.options.stable if secrets else 0.0)
-            failure_detector = tracker.make_lenient_failure_detector({change.id: change.before})
-            tracker.watch([change.id], [rollback], f"roll back {change.id}", goal, failure_detector=failure_detector)
+            tracker.await_rollback([change.id], [rollback], {change.id: change.before}, goal)
     except KeyboardInterrupt:
         # The command ends without its error, which is the only place that says why the restart has failed.
         tracker.emit(Advice(text=f"\n{cause.what}"))

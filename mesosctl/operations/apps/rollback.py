@@ -23,7 +23,7 @@ from mesosctl.inspection.apps.kept_volumes import add_kept_volumes, describe_kep
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.operations.apps.admission import list_known_unserved, make_change
 from mesosctl.operations.apps.base import MarathonOperation
-from mesosctl.operations.apps.earlier_builds import get_configuration, list_earlier_builds
+from mesosctl.operations.apps.earlier_builds import had_other_build, list_earlier_builds
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
@@ -76,7 +76,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         restored = add_kept_volumes(connection.marathon, earlier, present.spec)
         kept_volume_warnings = tuple(describe_kept_volumes(earlier, restored))
         change = compare_specs(present.spec, restored, replaces_definition=True, kind=ChangeKind.ROLLBACK)
-        if builds and get_configuration(history.fetch_definition(version)) in builds:
+        if change.kind is ChangeKind.NONE and had_other_build(connection.marathon, history.fetch_definition(version)):
             change = replace(change, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)

@@ -25,6 +25,7 @@ from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.required_ports import NewInstancePorts, RequiredPorts
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, watch_deployments
 from mesosctl.inspection.apps.waits import Wait, describe_waits
+from mesosctl.operations.apps.earlier_builds import require_restored_build
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -268,6 +269,15 @@ class DeploymentTracker:
             definitions, self.options.patience, apps_with_unserved_urls=self._apps_with_unserved_urls
         )
 
+    def await_rollback(
+        self, ids: Sequence[str], deployments: Sequence[Deployment], definitions: Mapping[str, Spec], goal: WaitGoal
+    ) -> None:
+        """Wait until these apps run their earlier `definitions` and builds again. Raises MesosctlError."""
+        detector = self.make_lenient_failure_detector(definitions)
+        self.watch(ids, deployments, f"roll back {', '.join(ids)}", goal, failure_detector=detector)
+        for app in self.last.apps.values():
+            require_restored_build(self.connection.marathon, app.spec)
+
     def watch(
         self,
         ids: Sequence[str],
@@ -350,6 +360,8 @@ class DeploymentTracker:
         for id in ids:
             report = AppReport(id=id, reached=target_state)
             if app := self.last.apps.get(id):
+                if target_state is Reached.ROLLED_BACK:
+                    require_restored_build(self.connection.marathon, app.spec)
                 access = fetch_app_access(self.connection.marathon, self.connection.cluster, id)
                 port_mistake = self._causes.examine_deployed_app(app) if self.ports.has_closed_port(id) else None
                 report = AppReport(

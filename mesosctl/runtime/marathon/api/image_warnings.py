@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.runtime.marathon.core.image_pins import find_moving_tag, read_used_image
+from mesosctl.runtime.marathon.core.image_pins import find_moving_tag, select_unexpected
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
@@ -40,14 +39,19 @@ def list_image_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarnin
     if pin is None:
         return
 
-    name, problem, other_hosts = find_moving_tag(spec), pin.image.problem, set()
-    for instance in marathon.instances(spec.id):
-        is_current = instance.condition is Condition.RUNNING and config_version(instance.app) == pin.configuration
-        if is_current and instance.agent and (used := read_used_image(instance)):
-            problem = problem or used.problem
-            if not used.is_same(pin.image):
-                other_hosts.add(instance.agent.host)
+    name, builds = find_moving_tag(spec), marathon.images.list_running_builds(spec)
+    if pin.is_restored and (unexpected := select_unexpected(builds, pin)):
+        host, problem = min((host, image.problem) for host, image in unexpected)
+        message = f"its instances on {host} have not returned to the earlier build of {name}"
+        yield AppWarning(
+            code=WarningCode.WITHDRAWN_BUILD,
+            message=f"{message}: {problem}" if problem else message,
+            fix=f"load or pull that build on each agent that lacks it, then run: mesosctl app rollback {spec.id}",
+        )
+        return
 
+    other_hosts = {host for host, image in builds if not image.is_same(pin.image)}
+    problem = pin.image.problem or max((image.problem for _, image in builds), default="")
     fix = f"once all agents can get the image, run: mesosctl app restart {spec.id}"
     if other_hosts:
         message = f"its instances on {min(other_hosts)} run another build of {name} than the others"

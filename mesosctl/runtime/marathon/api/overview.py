@@ -78,6 +78,7 @@ class OverviewRoutes:
             volumes=tuple(_list_volumes(marathon, spec)),
             warnings=tuple(dict.fromkeys(warnings)),
             earlier_builds=tuple(pin.configuration for pin in marathon.images.list_earlier_builds(spec)),
+            differing_builds=tuple(marathon.images.list_differing(spec)),
         )
         return make_json_response(request, overview)
 

@@ -7,6 +7,9 @@ to it, ask for exactly that image.
 An app with persistent volumes is not pulled again, because a new image may convert its data irreversibly. Its new
 configuration keeps the previous image, even if another app has pulled the same tag in the meantime.
 
+An agent that cannot get the pinned image runs the one that has the tag. After a rollback, that may be the withdrawn
+build. Such a rollback is incomplete, and can be repeated.
+
 The pins are stored in the app's history, so that no definition changes.
 """
 
@@ -27,13 +30,17 @@ from mesosctl.runtime.image_requests import (
 from mesosctl.runtime.marathon.core.history import Histories
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.resident_containers import get_image, read_image_id
-from mesosctl.runtime.marathon.core.structs import ImagePin, Instance
+from mesosctl.runtime.marathon.core.structs import Condition, ImagePin, Instance
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.shared.marathon_model import App, RunSpec, config_version, same_config
 
 MAX_PINS = 20
 """How many pins of one app are kept, in addition to older ones that are still needed."""
+_MAX_OTHER_BUILDS = 100
+
+Builds = set[tuple[str, UsedImage]]
+"""The images that an app's instances run, each with its host."""
 
 
 def find_moving_tag(spec: RunSpec) -> str | None:
@@ -46,6 +53,19 @@ def read_used_image(instance: Instance) -> UsedImage | None:
     """Return the image that an instance's agent has reported."""
     status = instance.task.status if instance.task else None
     return read_image_label(status.labels, UsedImage) if status else None
+
+
+def select_unexpected(builds: Builds, pin: ImagePin) -> Builds:
+    """Return the builds that a rollback to this pin must replace.
+
+    An agent may keep a build that it ran at that time, because some sites build their images on each agent.
+    """
+    others = ((host, image) for host, image in builds if not image.is_same(pin.image))
+    return {(host, image) for host, image in others if _format_build(host, image) not in pin.other_builds}
+
+
+def _format_build(host: str, image: UsedImage) -> str:
+    return f"{image.id.removeprefix('sha256:')[:12]}@{host}"
 
 
 class ImagePins:
@@ -74,14 +94,20 @@ class ImagePins:
             if new is None:
                 self._history.set_images(app_id, ())
                 continue
-            # A cancelled deployment returns to an earlier configuration, which still has its pin.
-            if (old and config_version(new) <= config_version(old)) or not find_moving_tag(new):
+            if old and config_version(new) == config_version(old):
+                continue
+            if old:
+                self._record_other_builds(old)
+            if not find_moving_tag(new):
                 continue
 
-            if app_id not in image_sources:
+            if old and config_version(new) < config_version(old):
+                # A cancelled deployment returns to an earlier configuration, which still has its pin.
+                self._restore(new, config_version(new))
+            elif app_id in image_sources:
+                self._restore(new, image_sources[app_id])
+            else:
                 self._put(new, self._make_pin(old, new))
-            elif source := self.find(app_id, image_sources[app_id]):
-                self._put(new, replace(source, configuration=config_version(new)))
 
     def add_request(self, task: TaskInfo, app: App) -> TaskInfo:
         """Return the task with the label that tells its agent which image to run."""
@@ -106,20 +132,47 @@ class ImagePins:
             self._put(instance.app, replace(pin, mode=ImageMode.PINNED, image=used))
             self._history.store([instance.app_id])
 
+    def list_running_builds(self, spec: RunSpec) -> Builds:
+        """Return what the instances of this configuration run."""
+        builds = set()
+        for instance in self._instances.list_by_app(spec.id):
+            is_current = config_version(instance.app) == config_version(spec)
+            used = read_used_image(instance) if is_current and instance.condition is Condition.RUNNING else None
+            if used and instance.agent:
+                builds.add((instance.agent.host, used))
+        return builds
+
+    def list_differing(self, spec: RunSpec) -> list[str]:
+        """Return the configurations that are pinned to another image than `spec` runs on some agent."""
+        present = self.find(spec.id, config_version(spec))
+        if present is None:
+            return []
+
+        running, configurations = self.list_running_builds(spec), []
+        for pin in self._history.get_history(spec.id).images:
+            is_target = pin.mode is ImageMode.PINNED and (pin is not present or pin.is_restored)
+            if is_target and (not pin.image.is_same(present.image) or select_unexpected(running, pin)):
+                configurations.append(pin.configuration)
+        return configurations
+
     def has_other_image(self, spec: RunSpec, configuration: str) -> bool:
         """Return whether an earlier configuration of the app ran another image than `spec` does, or may do."""
         present, earlier = self.find(spec.id, config_version(spec)), self.find(spec.id, configuration)
         if present is None or earlier is None or earlier.mode is not ImageMode.PINNED:
             return False
-        return present.mode is ImageMode.REFRESH or not present.image.is_same(earlier.image)
+        return present.mode is ImageMode.REFRESH or configuration in self.list_differing(spec)
 
     def list_earlier_builds(self, spec: RunSpec) -> list[ImagePin]:
-        """Return the pins that ran another image than `spec` does, and were replaced only by restarts, newest first."""
-        current, builds = self.find(spec.id, config_version(spec)), []
-        pin = current
-        while current and pin and (pin := self.find(spec.id, pin.before_restart)):
-            if pin.mode is ImageMode.PINNED and not pin.image.is_same(current.image):
+        """Return the pins that ran another image than `spec` does, and were replaced only by restarts, newest first.
+
+        After an incomplete rollback, the present pin comes first, so that the next rollback completes it.
+        """
+        differing, builds = self.list_differing(spec), []
+        pin = self.find(spec.id, config_version(spec))
+        while pin:
+            if pin.configuration in differing:
                 builds.append(pin)
+            pin = self.find(spec.id, pin.before_restart)
         return builds
 
     def list_needed(self, spec: RunSpec) -> list[ImagePin]:
@@ -135,6 +188,20 @@ class ImagePins:
         needed = [pin for pin in pins if pin.configuration in configurations]
         # The app may have changed to a fixed tag, which has no pin. A rollback then returns to the newest pin.
         return [*needed, *self.list_earlier_builds(spec)[:1], *(() if current else pins[-1:])]
+
+    def _record_other_builds(self, spec: RunSpec) -> None:
+        """Remember where a configuration that is being replaced did not run its pinned image."""
+        pin = self.find(spec.id, config_version(spec))
+        if pin and not pin.is_restored and (others := select_unexpected(self.list_running_builds(spec), pin)):
+            names = sorted(_format_build(host, image) for host, image in others)
+            self._put(spec, replace(pin, other_builds=tuple(names[:_MAX_OTHER_BUILDS])))
+
+    def _restore(self, spec: RunSpec, configuration: str) -> None:
+        """Give `spec` the pin of the configuration to which it is rolled back."""
+        if pin := self.find(spec.id, configuration):
+            # With a problem, the pin would give way to the next image that an agent reports.
+            pin = replace(pin, image=replace(pin.image, problem=""), is_restored=pin.mode is ImageMode.PINNED)
+            self._put(spec, replace(pin, configuration=config_version(spec)))
 
     def _make_pin(self, old: RunSpec | None, new: RunSpec) -> ImagePin:
         image = self._pin_running_image(old) if old and get_image(old) == get_image(new) else UsedImage()

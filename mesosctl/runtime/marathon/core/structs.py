@@ -539,6 +539,10 @@ class ImagePin(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """If a restart has made this configuration, the configuration that it replaced."""
     before_change: str = ""
     """The last configuration that had another definition."""
+    other_builds: tuple[str, ...] = ()
+    """The agents that ran another build when this configuration was replaced, each as `SHORT_ID@HOST`."""
+    is_restored: bool = False
+    """Whether a rollback has returned to this image."""
 
 
 class Assessment(NamedTuple):

@@ -161,6 +161,8 @@ class WarningCode(StrEnum):
     """Since the last change, a task had to be killed because it did not stop in time."""
     CACHED_IMAGE = "cached-image"
     """An instance with a tag such as `latest` runs a cached image, because the wanted image could not be pulled."""
+    WITHDRAWN_BUILD = "withdrawn-build"
+    """After a rollback, an instance does not run the build of the restored version."""
     UNCOVERED_VOLUME = "uncovered-volume"
     """An app has no volume at a path that its Docker image declares as a `VOLUME`."""
 
@@ -202,3 +204,5 @@ class AppOverview(_Answer, frozen=True, kw_only=True):
     warnings: tuple[AppWarning, ...] = ()
     earlier_builds: tuple[str, ...] = ()
     """The versions that had the present definition, but ran another image under its tag, the newest first."""
+    differing_builds: tuple[str, ...] = ()
+    """All recent versions whose image differs from what runs now, including those that were rolled back."""
