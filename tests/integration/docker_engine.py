@@ -80,7 +80,7 @@ class OwnEngine:
 @contextmanager
 def own_engine(folder: Path, *options: str) -> Iterator[OwnEngine]:
     own = OwnEngine(folder, options)
-    with _bridge(), pytest.MonkeyPatch.context() as environment:
+    with own_bridge(), pytest.MonkeyPatch.context() as environment:
         environment.setenv("DOCKER_HOST", f"unix://{own.socket}")
         environment.setenv("MESOS_DOCKER_SOCKET", str(own.socket))
         try:
@@ -93,7 +93,7 @@ def own_engine(folder: Path, *options: str) -> Iterator[OwnEngine]:
 
 
 @contextmanager
-def _bridge() -> Iterator[None]:
+def own_bridge() -> Iterator[None]:
     subprocess.run(["ip", "link", "add", BRIDGE, "type", "bridge"], check=True)
     try:
         subprocess.run(["ip", "address", "add", "172.31.250.1/24", "dev", BRIDGE], check=True)

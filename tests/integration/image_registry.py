@@ -19,6 +19,7 @@ from tests.integration.docker_engine import root_file_system
 
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 _CHUNK_BYTES = 2**15
+_TLS_HANDSHAKE = b"\x16"
 
 
 class Registry(ThreadingHTTPServer):
@@ -65,6 +66,13 @@ class Registry(ThreadingHTTPServer):
 
 class _Handler(BaseHTTPRequestHandler):
     server: Registry
+
+    def handle(self) -> None:
+        # containerd tries TLS first, and falls back to HTTP only if the answer has a status line.
+        if self.rfile.peek().startswith(_TLS_HANDSHAKE):
+            self.wfile.write(b"HTTP/1.0 400 Bad Request\r\n\r\n")
+        else:
+            super().handle()
 
     def do_HEAD(self) -> bytes:
         self.server.requests += 1

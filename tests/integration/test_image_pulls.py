@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,6 +12,7 @@ import pytest
 
 from tests.helpers.logs import assert_no_traceback
 from tests.integration.docker_engine import make_image
+from tests.integration.image_apps import define, run_app
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.resident_app import FLAGS
@@ -40,23 +40,6 @@ def cluster(folder: Path, *agent_flags: str, marathon_flags: tuple[str, ...] = (
     ):
         yield marathon
         assert_no_traceback((folder / "agent.log").read_text())
-
-
-def run_app(marathon: Marathon, *arguments: str, definition: object = None, status: int = 0) -> str:
-    """Run `mesosctl app`, with a definition on standard input, and return its output on one line."""
-    command = [sys.executable, "-m", "mesosctl", "app", *arguments, "--marathon", f"http://{marathon.address}"]
-    text = json.dumps(definition)
-    result = subprocess.run(
-        command, input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
-    )
-    print(result.stdout)
-    assert result.returncode == status
-    return " ".join(result.stdout.split())
-
-
-def define(image: str, id: str = "/web", **fields: object) -> dict[str, object]:
-    container = {"type": "DOCKER", "docker": {"image": image}}
-    return {"id": id, "cmd": "sleep 1000", "cpus": 0.01, "mem": 32, "container": container, **fields}
 
 
 def test_a_pull_of_three_minutes_succeeds_with_default_settings(tmp_path: Path, images: Registry) -> None:

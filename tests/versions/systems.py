@@ -51,6 +51,7 @@ class System:
     older_programs: tuple[str, ...] = ()
     """These come from `older_release`."""
     rust_coreutils: bool = False
+    programs: tuple[str, ...] = PROGRAMS
 
     def root(self) -> Path:
         """Its root file system, built first if it is missing."""
@@ -85,7 +86,7 @@ class System:
 
     def versions(self) -> dict[str, str]:
         """Of the packages under test."""
-        names = (*PROGRAMS, "rust-coreutils" if self.rust_coreutils else "coreutils")
+        names = (*self.programs, "rust-coreutils" if self.rust_coreutils else "coreutils")
         query = self.run(
             "dpkg-query", "--show", "--showformat=${Package} ${source:Upstream-Version}\n", *names, capture=True
         )
@@ -95,7 +96,7 @@ class System:
 
     def _recipe(self) -> tuple[list[str], list[str]]:
         """The options of mmdebstrap, and apt's sources."""
-        packages = [f"{name}/{self.older_release}" if name in self.older_programs else name for name in PROGRAMS]
+        packages = [f"{name}/{self.older_release}" if name in self.older_programs else name for name in self.programs]
         options = ["--mode=root", "--format=directory", "--variant=essential", "--dpkgopt=force-unsafe-io"]
         options += [f"--aptopt={setting}" for setting in read_download_settings().splitlines()]
         if self.release == "bookworm":
@@ -117,6 +118,8 @@ SYSTEMS = (
     # Ubuntu 26.04 has this line of HAProxy, and these coreutils.
     System("unstable", "sid", rust_coreutils=True),
 )
+NEWEST_DOCKER = System("docker", "sid", programs=("docker.io", "docker-cli", "containerd", "runc"))
+"""Debian 12's Docker lacks containerd's image store."""
 
 
 def _shared_paths() -> list[str]:

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.versions.systems import REPOSITORY, SYSTEMS, System
+from tests.versions.systems import NEWEST_DOCKER, REPOSITORY, SYSTEMS, System
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 
@@ -34,3 +34,9 @@ def test_programs_of_the_system_pass_the_loopback_tests(system: System, subject:
     options = ["-q", "-p", "no:cacheprovider", "-k", WITHOUT_COMPILERS]
     done = system.run(sys.executable, "-m", "pytest", *options, *files, capture=True)
     assert done.returncode == 0, f"with {system.versions()}:\n{done.stdout}{done.stderr}"
+
+
+def test_the_newest_docker_works_with_both_image_stores() -> None:
+    arguments = ["-q", "-p", "no:cacheprovider", "tests/versions/image_stores.py"]
+    done = NEWEST_DOCKER.run(sys.executable, "-m", "pytest", *arguments, capture=True)
+    assert done.returncode == 0, f"with {NEWEST_DOCKER.versions()}:\n{done.stdout}{done.stderr}"
