@@ -33,6 +33,9 @@ Json = dict[str, Any]
 NAME_PREFIX = "mesos-"
 LABEL_AGENT = "mesos.agent.work_dir"
 """The label that marks an agent's containers, because other agents and programs may use the same engine."""
+LABEL_TASK = "mesos.task.id"
+_LABELS_BY_VARIABLE = {"MARATHON_APP_ID": "marathon.app.id", "METRONOME_JOB_ID": "marathon.job.id"}
+"""The labels by which log collectors find a container's app or job, and the variables that have their values."""
 CPU_SHARES_PER_CPU = 1024
 MIN_CPU_SHARES = 2
 _DEFAULT_WEIGHT_CPUS = 0.1
@@ -175,13 +178,14 @@ def build_create_request(
     docker = get_docker_info(container)
     variables = with_environment(settings.variables | (environment or {}), command.environment)
     variables |= {"MESOS_SANDBOX": settings.mapped_sandbox, "MESOS_CONTAINER_NAME": settings.name}
+    labels = {label: variables[name] for name, label in _LABELS_BY_VARIABLE.items() if name in variables}
     # An entry with a colon is a bind mount or a named volume. An entry without a colon is an anonymous volume.
     volumes = [_format_volume(volume, settings) for volume in container.volumes]
 
     body: Json = {
         "Image": settings.image or docker.image,
         "Env": [f"{name}={value}" for name, value in variables.items()],
-        "Labels": {LABEL_AGENT: settings.agent_work_dir},
+        "Labels": {LABEL_AGENT: settings.agent_work_dir, **labels},
         "Volumes": {path: {} for path in volumes if ":" not in path},
         "HostConfig": {
             "Privileged": docker.privileged,

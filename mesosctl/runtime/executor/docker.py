@@ -23,7 +23,7 @@ import msgspec
 
 from mesosctl.runtime.container_info import limit_of
 from mesosctl.runtime.docker.container import DockerContainer
-from mesosctl.runtime.docker.create import ContainerSettings, build_create_request
+from mesosctl.runtime.docker.create import LABEL_TASK, ContainerSettings, build_create_request
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import IndirectProber
@@ -108,6 +108,7 @@ def build_task_request(settings: ContainerSettings, task: TaskInfo) -> Json:
     request = build_create_request(
         settings, task.container, task.command or CommandInfo(shell=False), task.resources, limits
     )
+    request["Labels"][LABEL_TASK] = task.task_id.value
 
     # The Docker engine may stop the container by itself, for example when the engine restarts without live-restore. If
     # the task's grace period is longer than Docker's default, make the engine wait for the whole grace period.

@@ -13,9 +13,11 @@ from mesosctl.runtime.agent.volumes import make_volume_binds
 from mesosctl.runtime.docker.create import ContainerSettings, RequestError, build_create_request
 from mesosctl.runtime.docker.engine import split_image
 from mesosctl.runtime.docker.parameters import ParameterError, apply_parameters, parse_size
-from mesosctl.runtime.protocol.basics import Parameter
+from mesosctl.runtime.executor.docker import build_task_request
+from mesosctl.runtime.protocol.basics import AgentID, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, NetworkInfo
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
+from mesosctl.runtime.protocol.tasks import TaskInfo
 
 Docker = ContainerInfo.DockerInfo
 Network = Docker.Network
@@ -26,6 +28,15 @@ NOTHING = CommandInfo(shell=False)
 
 def container(docker: Docker, **fields: Any) -> ContainerInfo:
     return ContainerInfo(type=ContainerInfo.Type.DOCKER, docker=docker, **fields)
+
+
+def test_labels_identify_the_app_and_the_task() -> None:
+    command = CommandInfo(
+        shell=False, environment=Environment((Environment.Variable("MARATHON_APP_ID", value="/web"),))
+    )
+    task = TaskInfo("web", TaskID("web.1"), AgentID("a1"), command=command, container=container(Docker("nginx")))
+    labels = build_task_request(PLACE, task)["Labels"]
+    assert labels == {"mesos.agent.work_dir": "/work", "marathon.app.id": "/web", "mesos.task.id": "web.1"}
 
 
 def test_a_task_with_defaults() -> None:
