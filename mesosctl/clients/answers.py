@@ -198,6 +198,7 @@ class EventAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     version: str | None = None
     deployment: str | None = None
     host: str | None = None
+    task_id: str | None = None
 
 
 class LogSourceAnswer(_CamelCaseStruct, frozen=True, kw_only=True):

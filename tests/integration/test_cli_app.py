@@ -235,6 +235,8 @@ def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None
         told = cli(command, "-", given=good | {"replicas": 3})
         assert "! /shop is " in told
         assert "/replicas has no effect; did you mean instances?" in told
+    crash_row = next(line for line in cli("history", "shop").splitlines() if "instance crashed" in line)
+    assert "no config" in cli("logs", "shop", "--instance", crash_row.partition("instance crashed")[0].split()[-1])
     versions = json.loads(cli("history", "shop", "-o", "json"))["versions"]
     assert [(each["change"], each["fields"], each["by"], each["failed"]) for each in versions] == [
         ("rolled-back", ["cmd"], None, False),  # by Marathon itself

@@ -821,6 +821,12 @@ def test_job_is_run_from_the_page_and_shows_its_result_and_its_log(page: Page, m
     page.get_by_role("link", name="Logs of run").click()
     expect(page.get_by_role("region", name="Log")).to_contain_text(f"dumped {MARKUP}")
 
+    page.get_by_role("link", name="Activity").click()
+    failure = page.get_by_role("listitem").filter(has_text="shop.dump job failed")
+    expect(failure).to_contain_text("status 3")
+    failure.get_by_role("link", name="stderr").click()
+    expect(page.get_by_role("heading", name="Logs of shop.dump")).to_be_visible()
+
 
 def test_a_job_is_found_by_the_search_and_its_schedule_is_paused_and_resumed(page: Page, marathon: Marathon) -> None:
     schedule = {"id": "leap", "cron": "0 0 29 2 *", "timezone": "Europe/Berlin", "concurrencyPolicy": "FORBID"}

@@ -92,7 +92,10 @@ def test_a_login_is_offered_only_what_it_may_do(
 def test_a_lost_master_is_announced(browser_page: Page, marathon: SecuredMarathon) -> None:
     with logged_in(browser_page, "ops") as page:
         visit(page, f"{marathon.url}/ui/#/activity")
-        expect(page.get_by_role("listitem").last).to_contain_text("/store/web created with 1 instance by ops")
+        expect(page.get_by_role("listitem").filter(has_text="/store/web").last).to_contain_text(
+            "/store/web created with 1 instance by ops"
+        )
         expect(page.get_by_role("alert")).to_have_count(0)
         marathon.programs.kill("master")
         expect(page.get_by_role("alert")).to_contain_text("has no Mesos master")
+        expect(page.get_by_text("Marathon lost its connection to the master").first).to_be_visible()

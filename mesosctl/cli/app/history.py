@@ -6,6 +6,7 @@ as crashes. The data come from `inspection/apps/history.py`.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 MAX_LINES_PER_VERSION = 5
 """The maximum number of lines that the table uses for the changed fields of one version."""
+_TASK_ID_END = re.compile(r"(?P<start>[0-9a-f]{8})-[0-9a-f-]{27}(?P<suffix>\..+)?$")
 
 
 @click.command(short_help="List an app's versions, who changed what, and recent crashes.")
@@ -63,7 +65,7 @@ def _show_history(app_history: AppHistory) -> None:
         echo()
     if app_history.events:
         rows = [_make_event_row(event.answer) for event in app_history.events]
-        print_table([("TIME", "AGE", "BY", "EVENT"), *rows], optional=("TIME", "BY"), ends_with_text=True)
+        print_table([("TIME", "AGE", "BY", "TASK", "EVENT"), *rows], optional=("TIME", "BY"), ends_with_text=True)
 
 
 def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
@@ -91,7 +93,16 @@ def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
 def _make_event_row(event: EventAnswer) -> tuple[str, ...]:
     message_lacks_host = event.host and event.host not in event.message
     message = f"{event.message} on {event.host}" if message_lacks_host else event.message
-    return event.time, format_age(event.time), event.by or "-", message
+    return event.time, format_age(event.time), event.by or "-", _shorten_task_id(event.task_id or "-"), message
+
+
+def _shorten_task_id(task_id: str) -> str:
+    """Return a part of the id with which `app logs --instance` selects only this task."""
+    match = _TASK_ID_END.search(task_id)
+    if not match:
+        return task_id
+    # The tasks of a pod's instance, or of an instance with a volume, share a UUID and differ only in their suffix.
+    return match[0] if match["suffix"] else match["start"]
 
 
 def _make_document(app_history: AppHistory) -> dict[str, object]:

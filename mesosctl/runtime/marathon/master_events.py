@@ -45,8 +45,11 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
         match event:
             case Event.Subscribed():
                 await _handle_subscribed(event, scheduler, context)
+                place = f" on {event.master_info.hostname}" if event.master_info else ""
+                marathon.history.record_server_event(f"Marathon connected to the leading master{place}")
                 marathon.on_connected(_find_master_region(event), event.framework_id.value)
             case Disconnected():
+                marathon.history.record_server_event("Marathon lost its connection to the master")
                 context.master = None
                 context.bus.publish_now("scheduler_disconnected_event")
                 marathon.on_disconnected()

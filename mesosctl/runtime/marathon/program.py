@@ -133,6 +133,7 @@ async def _lead_when_elected(context: Context) -> None:
         # earlier, because the core did not exist yet.
         effects.probed = marathon.handle_probe_result
         marathon.start(writer.archive.snapshot())
+        marathon.history.record_server_event(f"Marathon on {leadership.own} became the leader")
 
         await stack.enter_async_context(scheduler)
         context.core = marathon

@@ -123,6 +123,43 @@ def test_a_crash_loop_of_many_instances_is_one_event_and_few_small_writes() -> N
     assert len(records.encode_value(writes[-1])) < 4096
 
 
+def test_causes_and_hosts_stay_apart_but_ids_and_ports_do_not_matter() -> None:
+    world = World()
+    world.put(APP | {"backoffSeconds": 0})
+    for host, message in [
+        ("a1", "Port 31001 of mesos-0a1b2c3d is taken"),
+        ("a1", "No such image"),
+        ("a2", "No such image"),
+        ("a1", "Port 31002 of mesos-4e5f6a7b is taken"),
+    ]:
+        crash(world, launch(world, host=host), message)
+    assert [(message.partition(" on ")[2], count) for _, message, count in incidents(world)] == [
+        ("a1: No such image", 1),
+        ("a2: No such image", 1),
+        ("a1: Port 31002 of mesos-4e5f6a7b is taken", 2),
+    ]
+
+
+def test_a_crash_loop_on_many_hosts_leaves_room_for_other_causes() -> None:
+    world = World()
+    world.put(APP | {"backoffSeconds": 0})
+    crash(world, launch(world), "No such image")
+    for number in range(history.MAX_INCIDENTS):
+        crash(world, launch(world, host=f"b{number}"))
+    assert len(incidents(world)) == 1 + history.MAX_INCIDENTS_PER_CAUSE
+    assert "No such image" in incidents(world)[0][1]
+
+
+def test_the_events_of_the_servers_are_bounded_and_reach_the_next_leader() -> None:
+    world = World()
+    messages = [f"Marathon on m{number} became the leader" for number in range(history.MAX_INCIDENTS + 1)]
+    for message in messages:
+        world.marathon.history.record_server_event(message)
+    inherited = next_leader(world).marathon.history
+    assert [event.message for event in inherited.server_events] == messages[1:]
+    assert not inherited.ids()
+
+
 def test_incidents_do_not_push_out_changes_and_both_are_bounded() -> None:
     world = World()
     world.put(APP | {"backoffSeconds": 0})

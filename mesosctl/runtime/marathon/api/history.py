@@ -2,7 +2,7 @@
 
 The events are changes, such as deployments, and incidents, such as a task that failed. `?id=/shop` selects an app, a
 pod, or everything in a group; without it, the events of all apps and pods are listed. `?limit=N` keeps only the newest
-N events.
+N events. `?servers=true` adds the changes of Marathon's and the masters' leader.
 """
 
 from __future__ import annotations
@@ -13,8 +13,9 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_number
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag, read_query_number
 from mesosctl.runtime.marathon.api.errors import make_unknown_app_error
+from mesosctl.runtime.marathon.core.history import SERVERS
 from mesosctl.runtime.marathon.core.structs import HistoryEvent
 from mesosctl.shared.marathon_model import find_group, format_version, make_absolute
 
@@ -52,6 +53,9 @@ class HistoryRoutes:
                 history = marathon.history.get_history(app_id)
                 for position, event in enumerate((*history.changes[-limit:], *history.incidents)):
                     yield event.at, position, app_id, event
+            if read_query_flag(request, "servers"):
+                for position, event in enumerate(marathon.history.server_events):
+                    yield event.at, position, SERVERS, event
 
         newest = heapq.nlargest(limit, iter_events())
         return make_json_response(

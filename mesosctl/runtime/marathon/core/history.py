@@ -5,11 +5,12 @@ is stored at once. *Incidents* happen to instances, such as a crash or the loss 
 
 Each app's history is a single value in Marathon's store. To limit the writes, incidents are stored at most every
 `WRITE_INTERVAL_SECONDS`, and repetitions are counted instead of listed. So a crash loop of a thousand instances is one
-event, and costs one write per interval. The only incident that is stored at once is the shutdown of a host.
+event per host, and costs one write per interval. The only incident that is stored at once is the shutdown of a host.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from enum import StrEnum
 
@@ -29,9 +30,13 @@ from mesosctl.runtime.marathon.core.structs import (
 )
 from mesosctl.shared.marathon_model import Pod, format_version
 
+SERVERS = "/"
+"""The id under which the events of the servers are stored. No app can have it."""
 MAX_CHANGES = 100
 MAX_INCIDENTS = 30
 """Incidents have a separate limit. So a flood of crashes cannot push out the change that caused the crashes."""
+MAX_INCIDENTS_PER_CAUSE = 20
+"""Keeps a crash loop on many hosts from pushing out all other incidents."""
 MAX_ENDED_TASKS = 10
 MAX_REMOVED_APPS = 100
 """The histories of this many removed apps are kept, so that users can still see who removed an app."""
@@ -44,6 +49,8 @@ _OUTAGE_SECONDS = 10.0
 The master reports all tasks of a lost agent at once, so a short time is enough.
 """
 _MAX_CHARACTERS = 400
+_VARYING_WORD = re.compile(r"[0-9a-f]{8}|\d{4}|\d\.\d")
+"""Finds the ids, ports, addresses and measurements in which two messages about the same cause may differ."""
 _replace = msgspec.structs.replace
 
 
@@ -64,6 +71,7 @@ class EventKind(StrEnum):
     GRACE_EXCEEDED = "grace-exceeded"
     VOLUME_LOST = "volume-lost"
     VOLUME_FILLED = "volume-filled"
+    SERVER = "server"
 
 
 class Histories:
@@ -74,6 +82,8 @@ class Histories:
         self._effects = effects
         self._exists = exists
         self._apps: dict[str, AppHistory] = {}
+        self.server_events: tuple[HistoryEvent, ...] = ()
+        """The elections of Marathon's leaders, and the changes of their connection to the master."""
         self._removed: dict[str, None] = {}
         """Ids of removed apps, the oldest first."""
         self._unsaved: set[str] = set()
@@ -83,7 +93,8 @@ class Histories:
     def load(self, histories: Mapping[str, AppHistory]) -> None:
         """Continue with the histories from the store, including the histories of apps that no longer exist."""
         self._apps = dict(histories)
-        removed = [app_id for app_id in histories if not self._exists(app_id)]
+        self.server_events = self._apps.pop(SERVERS, AppHistory()).incidents
+        removed = [app_id for app_id in self._apps if not self._exists(app_id)]
         self._removed = dict.fromkeys(sorted(removed, key=lambda app_id: _get_last_change_time(histories[app_id])))
 
     def ids(self) -> Collection[str]:
@@ -128,7 +139,7 @@ class Histories:
         """Add an incident to the history of the instance's app, and store the history soon.
 
         Nothing is recorded if the instance has no task, or if the app has been removed. If the same incident has
-        happened recently, and the app has not changed since, the two incidents become one event with a count.
+        happened recently on that host, and the app has not changed since, the two become one event with a count.
 
         For a pod, `task` is the task of the affected container. `by` is the user who caused the incident, if any.
         """
@@ -142,24 +153,20 @@ class Histories:
 
         history, now = self.get_history(instance.app_id), self._clock.now()
         event = HistoryEvent(now, kind.value, message, by, instance.app.version, task=place, exit_status=exit_status)
-        event = _shorten_message(event)
-
-        incidents = list(history.incidents)
-        earliest = max(now - _REPEAT_SECONDS, _get_last_change_time(history))
-        recent_incidents = (earlier for earlier in incidents if earlier.at >= earliest)
-        repeated_event = next((earlier for earlier in recent_incidents if _is_repetition(event, earlier)), None)
-        if repeated_event:
-            incidents.remove(repeated_event)
-            event = _replace(
-                event, count=repeated_event.count + 1, first_at=repeated_event.first_at or repeated_event.at
-            )
-        self._apps[instance.app_id] = _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])
+        self._apps[instance.app_id] = _add_incident(history, _shorten_message(event))
 
         # Store a shutdown at once. This Marathon may run on the same host, and may be stopped next.
         if kind is EventKind.SHUTDOWN:
             self.store([instance.app_id])
         else:
             self._save_soon(instance.app_id)
+
+    def record_server_event(self, message: str) -> None:
+        """Add an event about Marathon's or the masters' leader, and store it at once."""
+        now = self._clock.now()
+        event = HistoryEvent(now, EventKind.SERVER.value, message, by=None, version=format_version(now))
+        self.server_events = (*self.server_events, event)[-MAX_INCIDENTS:]
+        self._effects.persist([HistoryChanged(SERVERS, AppHistory(incidents=self.server_events))], lambda: None)
 
     def note_lost_volumes(self, instance: Instance) -> None:
         """Record that Marathon has abandoned an instance's persistent volumes, for example because their agent is gone.
@@ -255,23 +262,35 @@ def list_task_places(instance: Instance) -> list[TaskPlace]:
     ]
 
 
+def _add_incident(history: AppHistory, event: HistoryEvent) -> AppHistory:
+    """Return the history with a new incident, which absorbs the recent incident that it repeats."""
+    incidents, cause = list(history.incidents), _identify_cause(event)
+    similar = [earlier for earlier in incidents if _identify_cause(earlier) == cause]
+    earliest = max(event.at - _REPEAT_SECONDS, _get_last_change_time(history))
+    repeated = next((earlier for earlier in similar if earlier.at >= earliest and _is_repetition(event, earlier)), None)
+
+    if repeated:
+        incidents.remove(repeated)
+        event = _replace(event, count=repeated.count + 1, first_at=repeated.first_at or repeated.at)
+    elif len(similar) >= MAX_INCIDENTS_PER_CAUSE:
+        incidents.remove(similar[0])
+    return _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])
+
+
+def _identify_cause(event: HistoryEvent) -> tuple[object, ...]:
+    """Return a value that is equal for incidents with the same cause, on any host."""
+    message = event.message.replace(f" on {event.task.host}", "") if event.task else event.message
+    words = [word for word in message.split() if not _VARYING_WORD.search(word)]
+    return event.kind, event.version, event.by, event.exit_status, words
+
+
 def _is_repetition(event: HistoryEvent, earlier: HistoryEvent) -> bool:
-    """Return whether `event` repeats `earlier`. Messages are not compared, because they often contain ids."""
-    if event.kind == EventKind.LOST and not _is_same_outage(event, earlier):
+    """Return whether two incidents with the same cause were on one host, and for lost tasks also in one outage."""
+    if event.task is None or earlier.task is None or event.task.host != earlier.task.host:
         return False
-    return (event.kind, event.version, event.by, event.exit_status) == (
-        earlier.kind,
-        earlier.version,
-        earlier.by,
-        earlier.exit_status,
-    )
-
-
-def _is_same_outage(event: HistoryEvent, earlier: HistoryEvent) -> bool:
-    """Return whether two different tasks were lost on the same host at about the same time."""
-    if event.task is None or earlier.task is None or event.task.task_id == earlier.task.task_id:
-        return False
-    return event.task.host == earlier.task.host and event.at - earlier.at <= _OUTAGE_SECONDS
+    if event.kind == EventKind.LOST:
+        return event.task.task_id != earlier.task.task_id and event.at - earlier.at <= _OUTAGE_SECONDS
+    return True
 
 
 def _get_last_change_time(history: AppHistory) -> float:

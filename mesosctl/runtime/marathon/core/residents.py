@@ -183,7 +183,8 @@ class ResidentInstances:
 
         self._renew_lease(instance.id, hold)
         if instance.hold is None and instance.agent:
-            message = f"instance on {instance.agent.host} stopped for {hold.reason}"
+            # The event outlives the hold, so it must not call a restore unfinished.
+            message = f"instance on {instance.agent.host} stopped for {hold.reason.removeprefix('an unfinished ')}"
             self._history.record_incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
             # Kill only after the hold is stored. A launch of this instance may still be waiting for its own write to

@@ -1,13 +1,15 @@
-// The history of an app or a pod, and the recent events of all of them.
+// The history of an app or a pod, and the recent events of all of them, of jobs and of the servers.
 
 import { ago, h } from "../ui.js";
 import { linkTo, read } from "./api.js";
+import { loadJobFailures } from "./jobs.js";
 import { seconds, sentence } from "./parts.js";
 
 /** Kinds of events that make a new version, and those of them that replace the definition. */
 const VERSIONING = ["created", "changed", "scaled", "restarted", "rolled-back"];
 const REDEFINING = ["changed", "rolled-back"];
-const TONES = { deployed: "good", crashed: "bad", unhealthy: "bad", lost: "bad", cancelled: "wait", killed: "wait", shutdown: "wait", "grace-exceeded": "wait", removed: "wait" };
+const MAX_ACTIVITIES = 200;
+const TONES = { deployed: "good", crashed: "bad", unhealthy: "bad", lost: "bad", "job-failed": "bad", server: "wait", cancelled: "wait", killed: "wait", shutdown: "wait", "grace-exceeded": "wait", removed: "wait" };
 
 /** The events of an app or a pod, the newest first. */
 export const loadEvents = async (id) => (await read("v2/history", { id })).events.filter((event) => event.id === id).reverse();
@@ -33,7 +35,7 @@ export function timeline(events, subjectOf, named = false) {
     const hasLog = subject && event.taskId && event.kind !== "lost";
     return h("li", { class: TONES[event.kind] ?? "busy" },
       ago(seconds(event.time)),
-      h("span", {}, named ? [name, " ", event.message] : sentence(event.message),
+      h("span", {}, named && event.kind !== "server" ? [name, " ", event.message] : sentence(event.message),
         event.by ? h("span", { class: "quiet" }, ` by ${event.by}`) : null,
         hasLog ? [" ", h("a", { href: linkTo(subject, "logs", { instance: event.taskId, file: "stderr" }) }, "stderr")] : null));
   }));
@@ -41,9 +43,10 @@ export function timeline(events, subjectOf, named = false) {
 
 export const activity = {
   async load() {
-    const [{ events }, { diagnoses }] = await Promise.all([read("v2/history"), read("v2/diagnoses")]);
-    const kinds = new Map(diagnoses.map(({ id, kind }) => [id, kind]));
-    return events.reverse().map((event) => ({ ...event, subject: kinds.has(event.id) ? { id: event.id, kind: kinds.get(event.id) } : null }));
+    const [{ events }, { diagnoses }, jobFailures] = await Promise.all([read("v2/history", { servers: true }), read("v2/diagnoses"), loadJobFailures()]);
+    const subjects = new Map(diagnoses.map(({ id, kind }) => [id, { id, kind }]));
+    const all = [...events.reverse().map((event) => ({ ...event, subject: subjects.get(event.id) })), ...jobFailures];
+    return all.sort((one, other) => other.time.localeCompare(one.time)).slice(0, MAX_ACTIVITIES);
   },
   draw: (_, events) => [h("h2", {}, "Activity"), timeline(events, (event) => event.subject, true)],
 };

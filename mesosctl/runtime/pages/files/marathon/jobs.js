@@ -102,6 +102,18 @@ export async function loadSearchableJobs() {
   }));
 }
 
+/** Returns the failed and missed runs of all jobs, as events for a timeline. */
+export async function loadJobFailures() {
+  const all = await read("v1/jobs", { embed: "history" });
+  return all.flatMap(({ id, history }) => {
+    const event = { id, kind: "job-failed", subject: { id, kind: "job" } };
+    return [
+      ...history.failedFinishedRuns.map((run) => ({ ...event, time: iso(run.finishedAt), message: `job failed: ${run.message}`, taskId: run.tasks.at(-1) })),
+      ...history.missedRuns.map((run) => ({ ...event, time: iso(run.plannedAt), message: `job missed ${run.count > 1 ? `${run.count} runs` : "a run"}: ${run.message}` })),
+    ];
+  });
+}
+
 /** Returns the jobs that a search has found, as a table with a heading. */
 export const drawFoundJobs = (app, found) => [
   h("h3", {}, "Jobs"),
