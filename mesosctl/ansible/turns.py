@@ -179,7 +179,7 @@ def _plan_rolling_restart(
     first_hosts = [name for name in harmless if name in in_play]
 
     # The hosts of the first turn will be serving by the time of the later turns, so count them as followers.
-    all_members = all_members | {name: rolling.RollingMember("follower", restarts=False) for name in first_hosts}
+    all_members = all_members | {name: all_members[name].assume_applied() for name in first_hosts}
 
     turns: list[Turn] = []
     if quorum and len(first_hosts) > 1:
@@ -188,7 +188,7 @@ def _plan_rolling_restart(
         turns.append({"hosts": first_hosts, "wait": False})
     if first_hosts:
         # Without enough serving members, the service cannot become ready, and waiting would be in vain.
-        serving_count = sum(bool(member.mode) for member in all_members.values())
+        serving_count = sum(member.is_serving for member in all_members.values())
         turns.append({"hosts": first_hosts, "wait": serving_count >= quorum_size})
 
     for name in one_by_one:

@@ -8,6 +8,9 @@ ZooKeeper and the Mesos masters need a quorum. If fewer than a majority of the m
 already down, so all members start together. Otherwise the members that are not serving start first. The serving members
 then restart one at a time, with the leader last. A member restarts only while enough other members are serving.
 
+A member with an expired certificate keeps its connections, but no restarted member can join it. So it does not count as
+serving, and restarts first if that renews its certificate.
+
 A service that runs on many hosts, such as the Mesos agent, restarts on one host first (the canary). The other hosts
 follow in up to ten batches. If the service does not come up on some host, the remaining hosts are not restarted. A bad
 configuration thus takes down as few hosts as possible.
@@ -19,7 +22,7 @@ from collections.abc import Mapping, Sequence
 
 from mesosctl.model.report import Action, HostFailure, Status
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Obstacle, Resource, Service
+from mesosctl.resources.types import MEMBER_EXPIRED, MEMBER_RENEWABLE, Obstacle, Resource, Service
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 
@@ -32,13 +35,26 @@ class RollingMember:
     """The state of one host's service, as the dry run found it."""
 
     mode: str
-    """`leader`, `follower` or a similar word if the member is serving, and "" if it is not."""
+    """The output of `Service.member`, such as `leader` or `follower`, or "" if the member is down."""
     restarts: bool
     """Whether the service must restart."""
     obstacle: str = ""
     """Why the restart would do harm, or "" if it would not."""
     ends_tasks: bool = False
     """Whether the restart stops the Mesos tasks that run on the host."""
+
+    @property
+    def is_serving(self) -> bool:
+        return self.mode not in ("", MEMBER_EXPIRED, MEMBER_RENEWABLE)
+
+    @property
+    def stays_expired(self) -> bool:
+        """Whether the member uses an expired certificate that this run will not replace."""
+        return self.mode == MEMBER_EXPIRED or (self.mode == MEMBER_RENEWABLE and not self.restarts)
+
+    def assume_applied(self) -> RollingMember:
+        """Return the member's state after its turn has succeeded. It no longer matters then whether it leads."""
+        return self if self.stays_expired else RollingMember("follower", self.restarts)
 
 
 def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
@@ -72,10 +88,18 @@ def plan_restart_order(members: Mapping[str, RollingMember], quorum: int) -> tup
     The leader is last in the second list. `quorum` is how many members must be serving, or 0 if the service needs no
     quorum.
     """
-    serving = [name for name, member in members.items() if member.mode]
-    if len(serving) < quorum:
-        return list(members), []
-    one_by_one = [name for name in serving if members[name].restarts]
+    serving = [name for name, member in members.items() if member.is_serving]
+    expired = [name for name, member in members.items() if member.stays_expired]
+
+    # `check_quorum_for_restart` sees only the second list, so that list must include the restarts that it refuses.
+    if expired and len(members) - len(expired) < quorum:
+        guarded = list(members)
+    elif len(serving) < quorum:
+        guarded = expired
+    else:
+        guarded = [*expired, *serving]
+
+    one_by_one = [name for name in guarded if members[name].restarts]
     one_by_one.sort(key=lambda name: members[name].mode == "leader")
     return [name for name in members if name not in one_by_one], one_by_one
 
@@ -141,7 +165,16 @@ def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], to
     `total` is the number of members that the service has. A service with fewer than three members loses its quorum at
     every restart. Waiting would not help such a service, so the restart is allowed.
     """
-    serving = sum(bool(member.mode) for name, member in members.items() if name != host)
+    serving = sum(member.is_serving for name, member in members.items() if name != host)
+    expired = [name for name, member in members.items() if member.stays_expired]
+    if host in expired or (expired and serving < majority(total)):
+        return HostFailure(
+            cause="quorum",
+            message=f"not restarted: the certificate has expired on {', '.join(expired)}, so this member might not be "
+            "able to rejoin the quorum",
+            fix="renew the certificates with `mesosctl bootstrap`, without --limit",
+        )
+
     if total < 3 or serving >= majority(total):
         return None
     return HostFailure(

@@ -146,11 +146,10 @@ class StageRun:
         together = [name for name in together if name in hosts_by_name]
         self._apply_at_once([hosts_by_name[name] for name in together])
 
-        # Update the states for the quorum check below. Each member in `together` is now serving, unless its host has
-        # failed. The check only tests whether `mode` is empty, which means "not serving". So every serving member can
-        # be recorded as "follower", even if it leads.
+        # Update the states for the quorum check below.
         for name in together:
-            members[name] = replace(members[name], mode="follower" if self.run.is_alive(name) else "")
+            member = members[name]
+            members[name] = member.assume_applied() if self.run.is_alive(name) else replace(member, mode="")
         failed_host = self._find_failed_restart(together, members)
 
         for name in one_by_one:

@@ -304,6 +304,12 @@ class Archive(Resource):
         return f"archive {self.path}"
 
 
+MEMBER_EXPIRED = "expired"
+"""The output of `Service.member` for a server whose certificate has expired, and that has no newer one."""
+MEMBER_RENEWABLE = "renewable"
+"""The output of `Service.member` for a server whose certificate has expired, and that gets a valid one by a restart."""
+
+
 @frozen(kw_only=True)
 class Service(Resource):
     """A service that runs now and after a reboot.

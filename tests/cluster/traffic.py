@@ -127,8 +127,8 @@ class BusyCluster:
     def run(self, command: str) -> None:
         self.cluster.mesosctl(*command.split())
 
-    def set_up(self, name_server: str) -> None:
-        initialize(self.cluster, ROLES).edit(lambda document: document.update(marathon=VOLUMES))
+    def set_up(self, name_server: str, roles: dict[str, str] = ROLES) -> None:
+        initialize(self.cluster, roles).edit(lambda document: document.update(marathon=VOLUMES))
         self.run("bootstrap --yes")
         self._prepare_hosts(name_server)
         self.run("start-cluster")

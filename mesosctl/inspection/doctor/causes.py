@@ -38,7 +38,6 @@ from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
 from mesosctl.tasks.mesos.master import MastersHealth, MasterState
 from mesosctl.tasks.mesos.package import find_installed_runtime
-from mesosctl.tasks.monitoring.certificate_expiry import suggest_renewal_commands
 from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
 from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
@@ -249,10 +248,8 @@ def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
-    expiries = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
-    fix = suggest_renewal_commands(cluster, {name for name, expiry in expiries.items() if expiry <= now})
-    for name, expiry in expiries.items():
-        if cause := _check_expiry(expiry, name, fix, now):
+    for name, certificate in certified.items():
+        if cause := _check_expiry(datetime.fromtimestamp(certificate.until, UTC), name, BOOTSTRAP, now):
             yield cause
 
     if cluster.moving:

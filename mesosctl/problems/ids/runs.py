@@ -122,7 +122,7 @@ IDS = (
         meaning="A service was not restarted, because too few of the other servers are up to keep a majority (a "
         "quorum). It keeps running with its old configuration.",
         advice="Find the servers that are down with `mesosctl status`, bring them back, and run the same command "
-        "again.",
+        "again. If their certificates have expired, run `mesosctl bootstrap`.",
     ),
     declare(
         IdKind.FAILURE,

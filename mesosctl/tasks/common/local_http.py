@@ -20,6 +20,8 @@ TLS_CLIENT = "SSL_CERT_FILE=/dev/null openssl s_client -quiet -connect"
 The command verifies no certificate, but openssl would still spend most of its time on loading the system's CAs. The
 empty SSL_CERT_FILE prevents that.
 """
+HAS_EXPIRED = "openssl x509 -noout -checkend 0 | grep -q 'will expire'"
+"""A command that succeeds if its input has an expired certificate. It fails if there is no certificate."""
 
 
 def make_request_command(
@@ -51,6 +53,15 @@ def make_request_command(
     # A busy host takes a long time to start openssl.
     seconds = 15 if tls else 5
     return f"timeout {seconds} bash -c {sh(script)} 2>/dev/null | tr -d '\\r'"
+
+
+def make_expiry_test(address: str, port: int) -> str:
+    """Return a sh command that succeeds if the server at this port presents an expired certificate.
+
+    The server's files cannot tell that, because they may have been renewed since the server started.
+    """
+    connect = f"SSL_CERT_FILE=/dev/null timeout 15 openssl s_client -connect {sh(endpoint(address, port))}"
+    return f"{connect} </dev/null | {HAS_EXPIRED}"
 
 
 def pack_output(command: str) -> str:

@@ -13,7 +13,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
+from mesosctl.tasks.common.local_http import make_basic_auth_command, make_expiry_test, make_request_command
 from mesosctl.tasks.marathon.configuration import NAME, credentials_file, log_file
 from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos.releases import remove_outdated_releases
@@ -43,11 +43,22 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         ready=f'[ -n "$({leadership_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.marathon.client_port,
-        # A rolling restart uses this query to restart the leader last.
-        member=leadership_query,
+        member=_build_member_query(cluster, host),
         log=log_file(cluster),
     )
     return [service, remove_outdated_releases()]
+
+
+def _build_member_query(cluster: Cluster, host: Host) -> str:
+    """Return the query by which a rolling restart finds the leader, which normally restarts last.
+
+    A restarted follower cannot forward requests to a leader whose certificate has expired. So the query prints nothing
+    for a Marathon with such a certificate, which then restarts first.
+    """
+    marathon, query = cluster.marathon, build_leadership_query(cluster, host)
+    if not marathon.https_only or len(cluster.with_role(Role.MARATHON)) == 1:
+        return query
+    return f"{make_expiry_test(marathon.flags.get('https_address', host.address), marathon.client_port)} || {query}"
 
 
 def build_leadership_query(cluster: Cluster, host: Host) -> str:

@@ -121,29 +121,15 @@ def report_expiring_certificates(
     problems: list[Problem] = []
     for expiring in find_expiring(expiries_by_host, now or datetime.now(UTC)):
         problem_id = "authority" if expiring.kind == AUTHORITY else "certificate"
-        expired_hosts = set(expiring.hosts) if expiring.has_expired else set()
-        fix = _suggest_fix(cluster, expiring.kind, expired_hosts)
+        fix = _suggest_fix(cluster, expiring.kind)
         severity = Severity.ERROR if expiring.has_expired else Severity.WARNING
         problems.append(Problem(problem_id, expiring.hosts, expiring.message, fix, severity=severity))
     return problems
 
 
-def suggest_renewal_commands(cluster: Cluster, expired_hosts: set[str]) -> str:
-    """Return the commands that the operator should run to renew the hosts' certificates.
-
-    `expired_hosts` are the hosts whose certificates have already expired. If ZooKeeper uses TLS and a ZooKeeper
-    server's certificate has expired, the whole cluster has to be stopped first. A rolling restart would fail, because a
-    restarted server rejects peers with expired certificates.
-    """
-    servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired_hosts:
-        return "mesosctl stop-cluster && mesosctl bootstrap && mesosctl start-cluster"
-    return "mesosctl bootstrap"
-
-
-def _suggest_fix(cluster: Cluster, kind: str, expired_hosts: set[str]) -> str:
+def _suggest_fix(cluster: Cluster, kind: str) -> str:
     if kind == INGRESS:
         return "renew the files of ingress.certificates, if there are any, then mesosctl bootstrap"
     if not cluster.secure:
         return "replace the files of mesos.tls, then mesosctl bootstrap"
-    return "mesosctl secure --rotate" if kind == AUTHORITY else suggest_renewal_commands(cluster, expired_hosts)
+    return "mesosctl secure --rotate" if kind == AUTHORITY else "mesosctl bootstrap"

@@ -10,10 +10,11 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
-from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import Resource, Service
+from mesosctl.model import Cluster, Host, Role, TlsPhase
+from mesosctl.resources.types import MEMBER_EXPIRED, MEMBER_RENEWABLE, Resource, Service
+from mesosctl.tasks.common.local_http import HAS_EXPIRED, make_expiry_test
 from mesosctl.tasks.zookeeper import place, session
-from mesosctl.tasks.zookeeper.tls import KEYSTORE
+from mesosctl.tasks.zookeeper.tls import KEYSTORE, get_phase
 from mesosctl.templates.filters import sh
 
 TITLE = "ZooKeeper service"
@@ -44,11 +45,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         ready_timeout=READY_TIMEOUT,
         log=log_file(cluster),
         port=cluster.zookeeper.client_port,
-        # This command prints the server's mode. mesosctl restarts the servers that print a mode one at a time, the
-        # leader last. Empty output means that the server is outside the quorum, so its restart need not wait for the
-        # others. A server that is configured not to answer `srvr` might be in the quorum, so the command prints
-        # `unknown` for it.
-        member=f"{build_srvr_command(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
+        member=_build_member_query(cluster, host),
     )
 
     move = place.build_move_command(cluster, host, facts)
@@ -90,6 +87,23 @@ def build_session_refusal_test(cluster: Cluster, variable: str, *, restart_marke
         find_server += f"; [ ! -e {sh(restart_marker)} ] || tls="
     # Succeed if the ensemble has client data, and opening a session fails.
     return f"{{ {session.build_in_use_test(variable)} && ! {session.build_session_test(find_server)}; }}"
+
+
+def _build_member_query(cluster: Cluster, host: Host) -> str:
+    """Return a shell command that prints the local server's state, which decides the order of restarts.
+
+    The state is the server's mode, or nothing outside the quorum. A server that is configured not to answer `srvr`
+    might be in the quorum, so its state is `unknown`. An expired certificate takes precedence over the mode.
+    """
+    print_mode = f"{build_srvr_command(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'"
+    if get_phase(cluster) < TlsPhase.USED or len(cluster.with_role(Role.ZOOKEEPER)) == 1:
+        return print_mode
+
+    # Ask the port that the peers use. The client port loads the keystore separately, and may have a newer certificate.
+    return (
+        f"if ! {make_expiry_test(host.address, cluster.zookeeper.election_port)}; then {print_mode}; "
+        f"elif <{KEYSTORE} {HAS_EXPIRED}; then echo {MEMBER_EXPIRED}; else echo {MEMBER_RENEWABLE}; fi"
+    )
 
 
 def _build_ready_test(cluster: Cluster, host: Host) -> str:

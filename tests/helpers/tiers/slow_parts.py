@@ -71,6 +71,7 @@ FEATURES = {
     ),
     "security": (
         "cluster/test_absence",
+        "cluster/test_expired_certificates",
         "cluster/test_framework_page",
         "cluster/test_site_accounts",
         "cluster/test_team*",
