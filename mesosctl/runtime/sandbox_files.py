@@ -24,6 +24,11 @@ subdirectory of the executor's sandbox. A task can replace that subdirectory, so
 """
 
 
+def find_executor_sandbox(sandbox: str) -> str:
+    """Return the executor's sandbox that a nested container's sandbox is in. Any other sandbox is returned as it is."""
+    return match[0] if (match := _SANDBOX.match(sandbox)) else sandbox
+
+
 @contextmanager
 def directory_in_sandbox(sandbox: str, path: str = "", *, create: bool = False) -> Iterator[Path]:
     """Open a directory in a sandbox, and yield a path to it that stays valid even if the task moves the directory.
@@ -73,7 +78,7 @@ def _open_directory(sandbox: str, path: PurePosixPath, *, create: bool) -> int:
     sandbox.
     """
     # Start at the executor's sandbox, because a task can replace the sandbox of a nested container.
-    trusted_root = match[0] if (match := _SANDBOX.match(sandbox)) else sandbox
+    trusted_root = find_executor_sandbox(sandbox)
     untrusted_path = PurePosixPath(sandbox).relative_to(trusted_root) / path
     if untrusted_path.is_absolute() or ".." in untrusted_path.parts:
         raise OSError(errno.EINVAL, "The path leads out of the sandbox", str(path))

@@ -56,6 +56,7 @@ from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import FETCHES, Shares, owner_of
 from mesosctl.runtime.agent.statistics import list_running_executors
+from mesosctl.runtime.agent.task_logs import LogKeeper
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volume_owner import give_volumes
@@ -97,6 +98,7 @@ class Containers:
         tokens: Tokens | None,
         volumes: VolumeKeeper,
         collector: Collector,
+        logs: LogKeeper,
         make_agent: Callable[[AgentEffects], Agent],
         connect: Callable[[Agent], MasterLink],
     ) -> None:
@@ -108,6 +110,7 @@ class Containers:
         """
         self._tokens = tokens
         self._volumes = volumes
+        self._logs = logs
         # Copied once, because reading os.environ takes longer than building the rest of an executor's environment.
         self._agent_environment = dict(os.environ)
         self._shared_variables = make_host_variables(
@@ -220,8 +223,7 @@ class Containers:
 
     def list_active_sandboxes(self) -> list[str]:
         """Return the sandboxes that are being written to, including those of nested containers."""
-        nested = (container.surroundings.directory for container in self.nested.running())
-        return list(dict.fromkeys((*self.agent.registry.list_sandboxes(), *nested)))
+        return list(dict.fromkeys((*self.agent.registry.list_sandboxes(), *self.nested.list_sandboxes())))
 
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
         """Give each executor that survived a restart of the agent to the containerizer that is responsible for it."""
@@ -470,11 +472,13 @@ class Containers:
 
     async def _finish_container(self, container_id: str, status: int) -> None:
         """Clean up after a container that has stopped, and then report its exit to the agent."""
+        self._logs.note_ended(self.nested.list_sandboxes(within=container_id))
         self.nested.forget_within(container_id)
         if framework_and_executor := self.agent.registry.find_container(container_id):
             _, executor = framework_and_executor
             executor.ending = executor.ending or self.find_exceeded_limit(executor)
             await self._clean_up(executor)
+            self._logs.note_ended([executor.directory])
             with skip_on_failure(log, f"note the end of container {container_id} in its sandbox"):
                 mark_ended(executor.directory)
 

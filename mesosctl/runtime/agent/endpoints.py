@@ -31,7 +31,7 @@ from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import add_json_aliases, common_routes, view_route
-from mesosctl.runtime.http.files import Files
+from mesosctl.runtime.http.files import Files, ReadLogPage
 from mesosctl.runtime.http.log_level import LogLevel
 from mesosctl.runtime.http.pieces import LazyList, SharedResponses
 from mesosctl.runtime.http.redaction import redact_for_caller
@@ -60,6 +60,7 @@ def make_routes(
     extra_metrics: Callable[[], dict[str, float]] = dict,
     docker_sessions: DockerSessions | None = None,
     find_first_process: FindFirstProcess = _get_executor_pid,
+    read_log_page: ReadLogPage | None = None,
 ) -> list[web.RouteDef]:
     """Return all routes of the agent, and create the objects that their handlers share.
 
@@ -118,6 +119,7 @@ def make_routes(
         lambda: list_attached_files(agent, log_path),
         partial(find_required_permission, agent),
         partial(find_app_of_path, agent),
+        read_log_page,
     )
     context = AgentContext(
         agent=agent,

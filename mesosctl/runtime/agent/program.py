@@ -31,7 +31,7 @@ from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.group_accounts import is_host_user
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
 from mesosctl.runtime.agent.local_copies import LocalCopies
-from mesosctl.runtime.agent.log_rotation import keep_rotating, make_equal_limits, parse_logger_limits
+from mesosctl.runtime.agent.log_rotation import make_equal_limits, parse_logger_limits
 from mesosctl.runtime.agent.master_link import AgentRefusedError, MasterLink
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.own_executors import OwnExecutors
@@ -48,6 +48,7 @@ from mesosctl.runtime.agent.recovery import (
 from mesosctl.runtime.agent.reserve import Reserve, is_full
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc
 from mesosctl.runtime.agent.security import configure_authentication, load_executor_tokens, make_master_headers
+from mesosctl.runtime.agent.task_logs import LogKeeper
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.background import keep_running, start_essential
 from mesosctl.runtime.clock import LoopClock
@@ -157,7 +158,8 @@ async def run(flags: AgentFlags) -> None:
     streams = ExecutorStreams()
     volumes = VolumeKeeper(flags.work_dir, flags.volume_retention or 0.0, clock.now)
     collector = Collector(flags.gc_disk_headroom, clock.monotonic)
-    containers = Containers(flags, address, streams, tokens, volumes, collector, make_agent, connect_to_master)
+    logs = LogKeeper(log_limits)
+    containers = Containers(flags, address, streams, tokens, volumes, collector, logs, make_agent, connect_to_master)
     agent, nested = containers.agent, containers.nested
     api = ExecutorApi(agent, streams)
     sandboxes = SandboxGc(flags.work_dir, flags.gc_delay, clock, agent.registry, journal)
@@ -182,6 +184,7 @@ async def run(flags: AgentFlags) -> None:
         metrics,
         containers.docker_sessions,
         containers.find_first_process,
+        read_log_page=logs.read_page,
     )
     app = create_application(ROUTE_PREFIX, routes)
     browsers = BrowserCheck((address.hostname,), flags.browser_hosts)
@@ -246,7 +249,7 @@ async def run(flags: AgentFlags) -> None:
                 volumes.run,
                 containers.prune_images,
                 containers.watch_engine,
-                partial(keep_rotating, log_limits, containers.list_active_sandboxes),
+                partial(logs.run, containers.list_active_sandboxes),
                 containers.withholding.run,
             )
             await _work_until_stopped(flags, agent, containers, *background_loops)

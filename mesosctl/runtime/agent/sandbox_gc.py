@@ -24,6 +24,7 @@ from mesosctl.runtime.agent.sandbox import LATEST as LATEST_RUN
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.log_index import get_index_folder
 from mesosctl.shared.trees import delete_tree, empty_tree, measure_tree
 
 log = logging.getLogger(__name__)
@@ -194,6 +195,7 @@ class SandboxGc:
             try:
                 log.info("Removing the sandbox %s", sandbox.path)
                 await asyncio.to_thread(delete_tree, sandbox.path)
+                await asyncio.to_thread(delete_tree, get_index_folder(sandbox.path))
             except OSError:
                 self._failed += 1
                 raise
@@ -245,8 +247,11 @@ class SandboxGc:
 
 
 def _list_sandboxes(work_dir: Path) -> Iterator[Path]:
-    for path in work_dir.glob("slaves/*/frameworks/*/executors/*/runs/*"):
-        if path.is_dir() and not path.is_symlink():
+    """Yield all sandboxes. An index of logs that has outlived its sandbox counts as one, so that it expires too."""
+    paths = list(work_dir.glob("slaves/*/frameworks/*/executors/*/runs/*"))
+    indexes = set(map(get_index_folder, paths))
+    for path in paths:
+        if path not in indexes and path.is_dir() and not path.is_symlink():
             yield path
 
 

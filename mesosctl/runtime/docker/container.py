@@ -111,7 +111,7 @@ class DockerContainer:
         `StartReport`. `secrets` are the names of environment variables to leave out of that report. Raises EngineError.
         """
         name = self._settings.name
-        output = OutputCopier(self._engine, name, tty=bool(request.get("Tty")))
+        output = OutputCopier(self._engine, name, tty=bool(request.get("Tty")), sandbox=self._settings.sandbox)
         await self._engine.create(name, request)
 
         attached = asyncio.Event()

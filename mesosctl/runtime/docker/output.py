@@ -2,6 +2,9 @@
 
 The output normally comes from `docker attach`, which passes on every byte at once, but has no memory. After a restart
 of the engine it comes from `docker logs`, whose timestamps tell which lines have been copied already.
+
+The log's index gets the time at which the engine has sent each piece, or else that timestamp. So the times do not
+depend on the log driver or on a running agent, and they outlast the container.
 """
 
 from __future__ import annotations
@@ -11,12 +14,15 @@ import os
 import time
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
 from mesosctl.runtime.docker.engine import STDERR, STDOUT, Engine, EngineAway, EngineError, LogEntry
+from mesosctl.runtime.log_index import LogIndex
+from mesosctl.shared.log_pages import Mark
 
 _RETRY_SECONDS = 1.0
+_LOCK_SECONDS = 2.0
 _TAIL_BYTES = 1024
 """How much of the copied output is kept, to find the same place in Docker's log."""
 _OVERLAP_NS = 10 * 10**9
@@ -41,7 +47,10 @@ class _Progress:
 class OutputCopier:
     """Writes the stdout and stderr of one container to those of this process."""
 
-    def __init__(self, engine: Engine, name: str, *, tty: bool) -> None:
+    def __init__(self, engine: Engine, name: str, *, tty: bool, sandbox: str = "") -> None:
+        """`sandbox` is the folder of the files that this process writes to. Without it, no times are recorded."""
+        files = {STDOUT: "stdout", STDERR: "stderr"} if sandbox else {}
+        self._indexes = {stream: LogIndex(f"{sandbox}/{file}") for stream, file in files.items()}
         self._engine = engine
         self._name = name
         self._tty = tty
@@ -60,7 +69,7 @@ class OutputCopier:
 
         try:
             async for stream, chunk in self._engine.output(self._name, tty=self._tty, ready=note_attached):
-                _write(stream, chunk)
+                self._write(stream, chunk, time.time_ns())
                 if progress := self._progress.get(stream):
                     progress.tail = (progress.tail + chunk[-_TAIL_BYTES:])[-_TAIL_BYTES:]
                     progress.time_ns = time.time_ns()
@@ -108,7 +117,7 @@ class OutputCopier:
                     continue
                 caught_up.add(entry.stream)
 
-            _write(entry.stream, entry.text)
+            self._write(entry.stream, entry.text, entry.time_ns)
             progress.entries = progress.entries + 1 if has_same_time else 1
             progress.time_ns = entry.time_ns
 
@@ -124,8 +133,25 @@ class OutputCopier:
                 logged[entry.stream].append(entry)
 
         for stream, entries in logged.items():
-            _write(stream, _find_undelivered(entries, self._progress[stream]))
+            if text := _find_undelivered(entries, self._progress[stream]):
+                self._write(stream, text, entries[-1].time_ns)
             self._progress[stream] = _Progress(time_ns=detached_ns)
+
+    def _write(self, descriptor: int, data: bytes, time_ns: int) -> None:
+        """Append to a log, and record the time. Neither a full disk nor a broken index may stop the task."""
+        index = self._indexes.get(descriptor)
+        with ExitStack() as stack, suppress(OSError):
+            try:
+                if index:
+                    stack.enter_context(index.lock(_LOCK_SECONDS))
+            except OSError:
+                index = None
+
+            while data:
+                data = data[os.write(descriptor, data) :]
+            if index:
+                end = index.load_layout().start + os.fstat(descriptor).st_size
+                index.add_mark(Mark(end, time_ns // 1000, time_ns // 1000))
 
 
 def _find_undelivered(entries: Sequence[LogEntry], progress: _Progress) -> bytes:
@@ -144,10 +170,3 @@ def _find_undelivered(entries: Sequence[LogEntry], progress: _Progress) -> bytes
 
     # The tail is older than the entries, or the engine has exited before logging it.
     return late
-
-
-def _write(descriptor: int, data: bytes) -> None:
-    written = 0
-    with suppress(OSError):  # a full disk must not stop the task
-        while written < len(data):
-            written += os.write(descriptor, data[written:])

@@ -26,6 +26,7 @@ from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.numbers import parse_whole_number
 from mesosctl.runtime.protocol.basics import FileInfo
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.shared.log_pages import END_OF_TIME, MAX_PAGE_BYTES, Period
 
 _MIME_TYPES = mimetypes.MimeTypes()
 """Python's built-in MIME types, without any that the host has configured."""
@@ -47,11 +48,15 @@ async def _read(files: Files, request: web.Request) -> web.StreamResponse:
     """Respond with a part of a file, as JSON.
 
     An `offset` of -1 asks only for the file's size, which is returned as `offset`. A `length` of -1 asks for as much as
-    possible.
+    possible. With `position` instead of `offset`, the response for a task's stdout or stderr is a `LogPage`.
     """
     path = _read_path_parameter(request)
     offset = _read_number_parameter(request, "offset")
     length = _read_number_parameter(request, "length")
+    if (position := _read_number_parameter(request, "position")) >= 0:
+        length = MAX_PAGE_BYTES if length == -1 else length
+        if page := await files.read_page(path, position, length, _read_period(request), permit_of(request)):
+            return json_response(request, {"page": page})
     if offset == -1:
         size, _ = files.read(path, offset=0, length=0, permit=permit_of(request))
         return json_response(request, {"data": "", "offset": size})
@@ -121,6 +126,11 @@ def _read_path_parameter(request: web.Request) -> str:
         raise Refusal(400, "Expecting 'path=value' in query.\n")
     amend_audit_entry(request, target=f"{request.path} {path}")
     return path
+
+
+def _read_period(request: web.Request) -> Period | None:
+    since, until = (_read_number_parameter(request, name) for name in Period._fields)
+    return None if since == until == -1 else Period(since, END_OF_TIME if until == -1 else until)
 
 
 def _read_number_parameter(request: web.Request, name: str) -> int:

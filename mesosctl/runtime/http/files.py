@@ -10,6 +10,7 @@ with the `…_in_sandbox` helpers, which follow no links.
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import grp
 import os
@@ -24,13 +25,16 @@ from typing import NamedTuple
 from mesosctl.runtime.authorization import ANYTHING, Permit
 from mesosctl.runtime.protocol.basics import FileInfo, TimeInfo
 from mesosctl.runtime.protocol.errors import Refusal
-from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
+from mesosctl.runtime.sandbox_files import directory_in_sandbox, find_executor_sandbox, open_in_sandbox
+from mesosctl.shared.log_pages import STREAMS, LogPage, Period
 
 MAX_READ_BYTES = 16 * os.sysconf("SC_PAGE_SIZE")
 """The most bytes of a file in one answer."""
 _NOT_A_FILE_ERRNOS = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
+ReadLogPage = Callable[[str, int, int, Period | None], LogPage]
+"""Returns a page of a task's log, given its path on the host, a position, a length and a period."""
 RequiredPermission = tuple[str, str | None]
 """An action of the access control lists, such as `access_sandboxes`, and the action's object if it has one."""
 
@@ -52,8 +56,9 @@ class Files:
         attached: Callable[[], Mapping[str, str]],
         needed: Callable[[str], RequiredPermission],
         app_at: Callable[[str], str | None] = lambda path: None,
+        read_log_page: ReadLogPage | None = None,
     ) -> None:
-        """Create the service from three callbacks of the server.
+        """Create the service from callbacks of the server.
 
         `attached()` returns the current mapping from virtual paths to paths on the host. `needed(virtual_path)` returns
         the permission that is required to read an attached path. `app_at(virtual_path)` returns the id of the Marathon
@@ -62,6 +67,7 @@ class Files:
         self._get_attached = attached
         self._get_required_permission = needed
         self._find_app_at = app_at
+        self._read_log_page = read_log_page
 
     def list_attached(self) -> dict[str, str]:
         """Return the mapping from virtual paths to paths on the host, sorted."""
@@ -90,6 +96,21 @@ class Files:
             size = os.fstat(file).st_size
             byte_count = MAX_READ_BYTES if length is None else min(length, MAX_READ_BYTES)
             return size, os.pread(file, byte_count, offset) if offset < size else b""
+
+    async def read_page(
+        self, path: str, position: int, length: int, period: Period | None, permit: Permit
+    ) -> LogPage | None:
+        """Return a page of a task's log, or None if the path is another file. Raises Refusal (400, 403, 404)."""
+        resolved = self._resolve(path, permit)
+        if self._read_log_page is None or os.path.basename(resolved.path) not in STREAMS:
+            return None
+        # The path below the sandbox is opened safely only if the sandbox can be recognized in it.
+        if find_executor_sandbox(resolved.path) != resolved.root or resolved.path == resolved.root:
+            return None
+        try:
+            return await asyncio.to_thread(self._read_log_page, resolved.path, position, length, period)
+        except OSError as error:
+            raise Refusal(400, f"Failed to read '{path}': {error.strerror or error}.\n") from None
 
     @contextmanager
     def open(self, path: str, purpose: str, permit: Permit = ANYTHING) -> Iterator[int]:

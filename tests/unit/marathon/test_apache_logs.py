@@ -23,6 +23,7 @@ TASK = TaskPlace(task_id="web.1", instance="web.1", host="h1", agent_id="S0", ve
 IN_POD = replace(TASK, task_id="pod.i.main.1", instance="pod.i", container="main")
 OUTPUT = b"\xff\n" + b"line\n" * 30_000 + b"last\n"
 FILES = {
+    "/frameworks/F/executors/web.1/runs/latest/stdout.1": b"cut \xc3",
     "/frameworks/F/executors/web.1/runs/latest/stdout": OUTPUT,
     "/frameworks/F/executors/pod.i.1/runs/latest/tasks/pod.i.main.1/stdout": b"of the pod\n",
 }
@@ -78,6 +79,12 @@ def test_the_last_lines_of_a_task_and_of_a_pod_are_read(read):
 def test_the_whole_output_of_an_ended_task_is_read_in_pieces(read):
     part = read("offset=0&length=1000000", ended=True)
     assert (part["data"], part["nextOffset"]) == (OUTPUT.decode(errors="replace"), len(OUTPUT))
+
+
+def test_rotated_files_are_served_instead_of_pages(read):
+    assert "page" not in read("position=0&length=0")
+    assert read("file=stdout.1")["nextOffset"] == 5
+    assert read("file=stdout.2", ended=True)["size"] == 0
 
 
 def test_a_file_that_does_not_exist_yet_is_empty(read):

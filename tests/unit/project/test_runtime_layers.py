@@ -37,6 +37,7 @@ LAYERS = (
         "docker_down",
         "hidden_values",
         "imports",
+        "log_index",
         "download_progress",
         "download_reports",
         "needed_images",

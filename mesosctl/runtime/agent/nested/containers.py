@@ -382,6 +382,11 @@ class NestedContainers:
         """Return the containers that have not ended."""
         return [container for container in self._containers.values() if not container.ended.done()]
 
+    def list_sandboxes(self, within: str | None = None) -> list[str]:
+        """Return the sandboxes of all containers, or of those that are nested in the container `within`."""
+        names = self._list_names_within(within) if within else self._containers
+        return [self._containers[name].surroundings.directory for name in names]
+
     def _list_names_within(self, name: str) -> list[str]:
         """Return the names of all containers that are nested, at any depth, in the container `name`."""
         return [other for other in self._containers if other.startswith(f"{name}.")]

@@ -9,6 +9,7 @@ task's sandbox directory on its agent, and `sandboxes.py` fetches them.
 from __future__ import annotations
 
 import codecs
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -23,10 +24,11 @@ from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_file
 from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
+from mesosctl.shared.log_pages import STREAMS, LogPage, Period
 from mesosctl.shared.marathon_model import ValidationError, Violation, make_absolute
 from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, strip_executor_lines
 
-FILES = ("stdout", "stderr")
+_FILE_NAME = re.compile(r"std(out|err)(\.[0-9]{1,4})?")
 MAX_BYTES = 2**20
 """The most bytes of a file that one response contains."""
 _DEFAULT_BYTES = 2**16
@@ -44,10 +46,10 @@ class Logs:
         return [web.get("/v2/logs", self.read), web.get("/v2/logs/sources", self.sources)]
 
     async def sources(self, request: web.Request) -> web.Response:
-        sources = _list_sources(self._context.marathon, _read_id_parameter(request))
-        return make_json_response(
-            request, {"sources": [_render_source(source, ended) for source, ended in sources.items()]}
-        )
+        marathon, app_id = self._context.marathon, _read_id_parameter(request)
+        sources = [_render_source(source, ended) for source, ended in _list_sources(marathon, app_id).items()]
+        complete_since = marathon.history.find_last_forgotten_end(app_id)
+        return make_json_response(request, {"sources": sources, "completeSince": complete_since})
 
     async def read(self, request: web.Request) -> web.Response:
         """Respond with a part of one task's stdout or stderr, as `?file=` chooses.
@@ -57,11 +59,14 @@ class Logs:
 
         The Mesos executor writes its own messages into the same files. Together with `?tail=`, `?executor=false` leaves
         those lines out.
+
+        With `?position=`, the response has a `LogPage` instead, unless the agent has no pages.
         """
         context = self._context
-        file_name = request.query.get("file", FILES[0])
-        if file_name not in FILES:
-            raise ValidationError(Violation("/file", f"must be one of {', '.join(FILES)}"))
+        file_name = request.query.get("file", STREAMS[0])
+        if not _FILE_NAME.fullmatch(file_name):
+            raise ValidationError(Violation("/file", "must be one of stdout, stderr, or a rotated file like stdout.1"))
+        page_query = _read_page_query(request)
 
         offset = read_query_number(request, "offset", default=0)
         tail_lines = read_query_number(request, "tail", default=-1)
@@ -84,11 +89,19 @@ class Logs:
         # The master of mesosctl's own Mesos runtime forwards a request for a file to the agent. Apache Mesos' master
         # does not, so Marathon must then ask the agent itself.
         async with open_file(
-            context.master, authorization, framework_id, source, file_name, asks_agent=context.flags.apache_mesos
+            context.master,
+            authorization,
+            framework_id,
+            source,
+            file_name,
+            asks_agent=context.flags.apache_mesos,
+            page_query=page_query,
         ) as file:
-            if file is None and ended:
+            if file is None and ended and file_name in STREAMS:
                 raise ApiError(404, f"The sandbox of {source.task_id} is no longer available on {source.host}")
-            if file is None:  # the task is still staging
+            if page_query and (page := file.page if file else LogPage()):
+                return make_json_response(request, _render_source(source, ended) | {"file": file_name, "page": page})
+            if file is None:  # the task is still staging, or has no such rotated file
                 offset, size, data = 0, 0, b""
             elif wants_tail:
                 # If the executor's lines will be removed, read further back, so that enough lines of the task remain.
@@ -102,8 +115,8 @@ class Logs:
                 data = await file.read(offset, min(offset + length, size))
 
         # The data may end in the middle of a UTF-8 character. Leave that character for the next request, unless this is
-        # the end of a finished task's file.
-        is_final = ended and offset + len(data) == size
+        # the end of a file that no longer grows.
+        is_final = (ended or file_name not in STREAMS) and offset + len(data) == size
         text, decoded_bytes = codecs.utf_8_decode(data, "replace", is_final)
         if not with_executor:
             text = _keep_last_task_lines(text, tail_lines)
@@ -116,6 +129,16 @@ class Logs:
             "data": text,
         }
         return make_json_response(request, _render_source(source, ended) | excerpt)
+
+
+def _read_page_query(request: web.Request) -> dict[str, str]:
+    """Return the parameters with which the agent is asked for a page, or none if the client wants no page."""
+    if "position" not in request.query:
+        return {}
+    if "tail" in request.query or "offset" in request.query:
+        raise ValidationError(Violation("/position", "cannot be combined with tail or offset"))
+    names = request.query.keys() & {"position", "length", *Period._fields}
+    return {name: str(read_query_number(request, name, default=0)) for name in names}
 
 
 def _read_id_parameter(request: web.Request) -> str:

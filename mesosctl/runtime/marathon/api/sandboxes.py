@@ -21,6 +21,7 @@ from yarl import URL
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.runtime.tls import Client
+from mesosctl.shared.log_pages import LogPage
 
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=5)
 _SMALL_BYTES = 1024
@@ -47,9 +48,13 @@ class LeadingMaster(NamedTuple):
 
 
 class _Size(msgspec.Struct):
-    """The response to `/files/read?offset=-1`. Mesos returns the file's size in the field `offset`."""
+    """The response to `/files/read?offset=-1`. Mesos returns the file's size in the field `offset`.
 
-    offset: int
+    An agent that understands `?position=` returns a page instead.
+    """
+
+    offset: int = 0
+    page: LogPage | None = None
 
 
 class _ListedAgent(msgspec.Struct):
@@ -77,9 +82,10 @@ class SandboxFile(Protocol):
     """A file in a sandbox on an agent, which is read over HTTP."""
 
     size: int
+    page: LogPage | None
 
-    async def fetch_size(self) -> bool:
-        """Ask for the file's size and store it in `size`. Return whether the file exists."""
+    async def look_up(self, page_query: dict[str, str]) -> bool:
+        """Set `page` if one is asked for and the agent has pages, or else `size`. Return whether the file exists."""
 
     async def read(self, start: int, end: int) -> bytes: ...
 
@@ -93,11 +99,13 @@ class _FileThroughMaster:
         self._place = place
         self._path = path
         self.size = 0
+        self.page: LogPage | None = None
 
-    async def fetch_size(self) -> bool:
-        body = await self._fetch("read", _SMALL_BYTES, {}, offset="-1")
+    async def look_up(self, page_query: dict[str, str]) -> bool:
+        body = await self._fetch("read", _JSON_BYTES, {}, offset="-1", **page_query)
         if body is not None:
-            self.size = msgspec.json.decode(body, type=_Size).offset
+            answer = msgspec.json.decode(body, type=_Size)
+            self.size, self.page = answer.offset, answer.page
         return body is not None
 
     async def read(self, start: int, end: int) -> bytes:
@@ -146,8 +154,9 @@ class _FileAtAgent:
         self._host = agent.hostname
         self._path = path
         self.size = 0
+        self.page: LogPage | None = None
 
-    async def fetch_size(self) -> bool:
+    async def look_up(self, page_query: dict[str, str]) -> bool:
         piece = await self._fetch_piece(0, 0)
         if piece is not None:
             self.size = piece.size
@@ -222,11 +231,13 @@ async def open_file(
     name: str,
     *,
     asks_agent: bool,
+    page_query: dict[str, str],
 ) -> AsyncIterator[SandboxFile | None]:
     """Open the file `name` in a task's sandbox. The `async with` block gets None if the file does not exist.
 
     `authorization` is the value of the client's `Authorization` header. With `asks_agent`, the file is read directly
-    from the agent, as Apache Mesos requires. A failure to connect or to read raises ApiError.
+    from the agent, as Apache Mesos requires. A failure to connect or to read raises ApiError. `page_query` has the
+    parameters that ask for a page of the log, and may be empty.
     """
     headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: authorization} if authorization else {})}
 
@@ -240,7 +251,7 @@ async def open_file(
                     if agent
                     else _FileThroughMaster(session, master, place, path)
                 )
-                if await file.fetch_size():
+                if await file.look_up(page_query):
                     yield file
                     return
             yield None

@@ -215,7 +215,17 @@ class Histories:
             # Keep all containers of a pod, even if there are more of them than the limit allows.
             kept_count = max(MAX_ENDED_TASKS, len(places))
             ended = (*history.ended, *places)[-kept_count:]
-            self._apps[instance.app_id] = _replace(history, ended=ended)
+            # Tasks whose end was not stored have ended by now.
+            undated_count = max(0, len(history.ended) - len(history.end_times)) + len(places)
+            end_times = (*history.end_times, *[self._clock.now()] * undated_count)[-kept_count - 1 :]
+            self._apps[instance.app_id] = _replace(history, ended=ended, end_times=end_times)
+
+    def find_last_forgotten_end(self, app_id: str) -> float | None:
+        """Return when the last task ended whose logs can no longer be found: 0 if none did, and None if unknown."""
+        history = self.get_history(app_id)
+        if len(history.end_times) > len(history.ended):
+            return history.end_times[0]
+        return 0 if history.end_times or len(history.ended) < MAX_ENDED_TASKS else None
 
     def set_images(self, app_id: str, images: tuple[ImagePin, ...]) -> None:
         """Replace an app's image pins. They are stored along with the app's next event, or by `store`."""

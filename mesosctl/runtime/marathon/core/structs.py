@@ -680,6 +680,8 @@ class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """Where the app's most recently ended tasks ran, so that their logs can be found."""
     images: tuple[ImagePin, ...] = ()
     releases: ReleaseRecord = ReleaseRecord()
+    end_times: tuple[float, ...] = ()
+    """When the tasks in `ended` did end, and the one before them. Releases before 0.9 did not store this."""
 
 
 class Snapshot(msgspec.Struct, frozen=True):
