@@ -20,7 +20,7 @@ import click
 
 from mesosctl.errors import ExitCode
 from mesosctl.support.snippets import is_snippet_line
-from mesosctl.support.text import printable
+from mesosctl.support.text import prefix_lines, printable
 
 Result = TypeVar("Result")
 Fields = dict[str, object]
@@ -121,10 +121,13 @@ def echo(
 def echo_task_output(text: str, *, label: str = "", err: bool = False, nl: bool = True) -> None:
     """Print what a task has written. Its control sequences are escaped on a terminal, which would execute them.
 
-    `label` is printed first, and keeps its colours.
+    `label` is printed before each line, and keeps its colours.
     """
     stream = sys.stderr if err else screen.stream
-    echo(label + (printable(text) if stream.isatty() else text), err=err, nl=nl)
+    text = printable(text) if stream.isatty() else text
+    # Click would remove the label's colours too, but once for each line.
+    label = label if stream.isatty() else click.unstyle(label)
+    echo(prefix_lines(label, text), err=err, nl=nl)
 
 
 def get_line_width(*, err: bool = False) -> int:

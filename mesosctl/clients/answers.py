@@ -15,6 +15,7 @@ from typing import Any, Generic, TypeVar
 import msgspec
 
 from mesosctl.clients.errors import MarathonError
+from mesosctl.shared.log_pages import LogPage
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.support.frozen import frozen
@@ -213,12 +214,21 @@ class LogSourceAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     ended: bool = False
 
 
+class LogSources(_CamelCaseStruct, frozen=True, kw_only=True):
+    """The response of `/v2/logs/sources`."""
+
+    sources: tuple[LogSourceAnswer, ...] = ()
+    complete_since: float | None = None
+    """All tasks that have ended after this Unix time are listed. None if Marathon does not know such a time."""
+
+
 class LogPart(_CamelCaseStruct, frozen=True, kw_only=True):
     """A piece of a task's log, from `/v2/logs`."""
 
     data: str = ""
     next_offset: int = 0
     size: int = 0
+    page: LogPage | None = None
 
 
 class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):

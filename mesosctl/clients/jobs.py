@@ -13,7 +13,7 @@ from collections import defaultdict
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
-from mesosctl.clients.answers import LogPart, decode_answer
+from mesosctl.clients.answers import decode_answer
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import Json, MarathonClient
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
@@ -96,13 +96,6 @@ class JobClient:
 
     def stop(self, id: str, run_id: str) -> None:
         self._request_for_job(id, "POST", _build_path(id, "runs", run_id, "actions", "stop"))
-
-    def log(self, id: str, task: str, file: str, **position: int) -> LogPart:
-        """Return a part of the `stdout` or `stderr` of a job's task.
-
-        Pass either `tail`, the number of lines at the end, or `offset`, the position from which to read.
-        """
-        return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_groups(self) -> list[str] | None:
         """Return the groups that the user's account may deploy to, or None if the account is not so limited.

@@ -26,7 +26,7 @@ from mesosctl.clients.answers import (
     EventAnswer,
     InfoAnswer,
     LogPart,
-    LogSourceAnswer,
+    LogSources,
     NameListAnswer,
     QueueAnswer,
     RoutesAnswer,
@@ -172,22 +172,20 @@ class MarathonClient:
         events = (Verbatim(decode_answer(document, EventAnswer, self.url), document) for document in documents)
         return [event for event in events if event.answer.id == id]
 
-    def log_sources(self, id: str) -> list[LogSourceAnswer] | None:
+    def log_sources(self, id: str) -> LogSources | None:
         """Return the tasks whose logs can be read. Current tasks come first, followed by ended tasks, the newest first.
 
         Return None if Marathon serves no logs for this id.
         """
         try:
-            return decode_answer(
-                self._get_list_field("/v2/logs/sources", "sources", {"id": id}), list[LogSourceAnswer], self.url
-            )
+            return self._get(LogSources, "/v2/logs/sources", {"id": id})
         except NotFound:
             return None
 
     def log_part(self, id: str, task: str, file: str, **position: int) -> LogPart:
         """Return a part of a task's `stdout` or `stderr`.
 
-        Pass either `tail`, the number of lines at the end, or `offset`, the position from which to read.
+        Pass a `length`, and either an `offset` in the file or a `position` in the whole log.
         """
         return self._get(LogPart, "/v2/logs", {"id": id, "instance": task, "file": file, **position})
 

@@ -9,12 +9,16 @@ text instead. If a file is not valid UTF-8, the length of that text does not tel
 from __future__ import annotations
 
 import base64
-import codecs
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
 from typing import Any
+from urllib.parse import urlencode
 
+from mesosctl.clients.answers import LogPart, decode_answer
+from mesosctl.clients.log_files import FilePiece
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
+from mesosctl.shared.log_pages import STREAMS, LogPage, Period
 from mesosctl.support.text import bracket_ipv6, printable
 from mesosctl.transport import TransportError
 from mesosctl.transport.http.client import HttpAnswer, HttpClient
@@ -24,8 +28,6 @@ Connect = Callable[[str], HttpClient]
 """Connects to the server with this URL."""
 
 AGENT_PORT = 5051
-CHUNK_BYTES = 65536
-"""The number of bytes that are requested at a time. An agent may return fewer."""
 
 
 class SandboxError(MesosctlError):
@@ -84,87 +86,34 @@ def _parse_agent_entries(answer: HttpAnswer) -> Iterator[Json]:
             yield agent
 
 
-class Tail:
-    """Reads a file in an instance's sandbox like `tail -f`.
+class SandboxFiles:
+    """Reads the files in an instance's sandbox. It implements `LogFiles`, and raises SandboxError or TransportError."""
 
-    Call `last` for the lines at the end of the file, then `more` repeatedly for new lines, and finally `end`.
-    """
-
-    def __init__(self, server: HttpClient, instance: Instance, name: str) -> None:
-        """`name` is the file's path in the sandbox."""
+    def __init__(self, server: HttpClient, instance: Instance) -> None:
         self.instance = instance
         self._server = server
-        self._name = name
-        self._path = ""
-        self._offset = 0
-        self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
-        self._partial_line = ""
 
-    def last(self, lines: int) -> list[str]:
-        """Return the last `lines` complete lines of the file. Raises SandboxError or TransportError."""
-        self._path = f"{self._find_sandbox()}/{self._name}"
-        size, _ = self._read(offset=0, length=0)
-
-        # Read backwards, a chunk at a time, until there are enough lines.
-        data = b""
-        start = size
-        while start > 0 and data.count(b"\n") <= lines:
-            start, end = max(start - CHUNK_BYTES, 0), start
-            data = self._read_range(start, end) + data
-
-        self._offset = start + len(data)
-        last_lines = self._split_lines(data)
-        return last_lines[-lines:] if lines else []
-
-    def more(self) -> list[str]:
-        """Return the complete lines that were added since the last call. Raises SandboxError or TransportError."""
-        if not self._path:
-            self._path = f"{self._find_sandbox()}/{self._name}"
-        lines: list[str] = []
-        while True:
-            size, data = self._read(self._offset, CHUNK_BYTES)
-            if size < self._offset:  # the file was truncated or replaced
-                self._offset, self._partial_line = 0, ""
-                continue
-            if not data:
-                return lines
-            self._offset += len(data)
-            lines += self._split_lines(data)
-
-    def end(self) -> list[str]:
-        """Finish reading. If the file ends without a newline, return that last line in a list. Otherwise return []."""
-        rest = self._partial_line + self._decoder.decode(b"", final=True)
-        self._partial_line = ""
-        return [rest] if rest else []
-
-    def _split_lines(self, data: bytes) -> list[str]:
-        """Decode more data and return the lines that it completes. An incomplete line is kept for the next call."""
-        text = self._partial_line + self._decoder.decode(data)
-        *lines, self._partial_line = text.split("\n")
-        return lines
-
-    def _read_range(self, start: int, end: int) -> bytes:
-        """Return the bytes from `start` to `end`, with as many requests as that takes."""
-        data = b""
-        while start + len(data) < end:
-            _, piece = self._read(start + len(data), end - start - len(data))
-            if not piece:
-                break
-            data += piece
-        return data
-
-    def _read(self, offset: int, length: int) -> tuple[int, bytes]:
-        """Return the file's size, and up to `length` bytes from `offset`. A missing file counts as empty."""
-        call = {"type": "READ_FILE", "read_file": {"path": self._path, "offset": offset, "length": length}}
-        answer = self._server.request("POST", "/api/v1", call, is_repeatable=True)
+    def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
+        if name not in STREAMS:
+            return None
+        # An agent without pages ignores `position`, and only reports the file's size.
+        query = {"path": f"{self._sandbox}/{name}", "offset": -1, "position": position, "length": length}
+        answer = self._server.get(f"/files/read?{urlencode(query | (period._asdict() if period else {}))}")
         if answer.status == 404:
-            return 0, b""
-        content = self._parse_response(answer).get("read_file") or {}
-        return int(content.get("size", 0)), base64.b64decode(content.get("data") or "")
+            return LogPage()
+        return decode_answer(self._parse_response(answer, name), LogPart, self._server.url).page
 
-    def _find_sandbox(self) -> str:
-        """Return the path of the instance's sandbox from the agent's `/state`. Raises SandboxError if there is none."""
-        state = self._parse_response(self._server.get("/state"))
+    def read_file(self, name: str, offset: int, length: int) -> FilePiece:
+        piece = {"path": f"{self._sandbox}/{name}", "offset": offset, "length": length}
+        answer = self._server.request("POST", "/api/v1", {"type": "READ_FILE", "read_file": piece}, is_repeatable=True)
+        content = {} if answer.status == 404 else self._parse_response(answer, name).get("read_file") or {}
+        data = base64.b64decode(content.get("data") or "")
+        return FilePiece(data, offset + len(data), int(content.get("size", 0)))
+
+    @cached_property
+    def _sandbox(self) -> str:
+        """The path of the instance's sandbox, from the agent's `/state`. Raises SandboxError if there is none."""
+        state = self._parse_response(self._server.get("/state"), "its state")
         frameworks = [*(state.get("frameworks") or ()), *(state.get("completed_frameworks") or ())]
         for framework in frameworks:
             executors = [*(framework.get("executors") or ()), *(framework.get("completed_executors") or ())]
@@ -173,8 +122,8 @@ class Tail:
                     return path
         raise SandboxError(f"has no sandbox for {self.instance.task}; it may have been deleted", where=self._server.url)
 
-    def _parse_response(self, answer: HttpAnswer) -> Json:
-        """Return the JSON object in an agent's response.
+    def _parse_response(self, answer: HttpAnswer, name: str) -> Json:
+        """Return the JSON object in an agent's response to a request for `name`.
 
         Raises SandboxError if the response has an error status, or is not a JSON object.
         """
@@ -185,7 +134,7 @@ class Tail:
                 fix="use --agent-user NAME or --agent-user NAME:env:VARIABLE",
             )
         if answer.status == 400 and (reason := answer.body[:500].decode(errors="replace").strip()):
-            raise SandboxError(f"refuses to read {self._name}: {printable(reason)}", where=self._server.url)
+            raise SandboxError(f"refuses to read {name}: {printable(reason)}", where=self._server.url)
 
         try:
             document = answer.json if answer.status == 200 else None

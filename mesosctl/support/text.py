@@ -86,6 +86,11 @@ def printable(text: str) -> str:
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", lambda match: f"\\x{ord(match[0]):02x}", plain)
 
 
+def prefix_lines(prefix: str, text: str) -> str:
+    """Put a prefix before each line. Unlike in `textwrap.indent`, only a line feed ends a line."""
+    return prefix + text[:-1].replace("\n", f"\n{prefix}") + text[-1:]
+
+
 def printable_line(text: str) -> str:
     """Return the text as one line of the same length, with a placeholder for each control character except tabs."""
     return "".join(c if c == "\t" or c.isprintable() else "\N{REPLACEMENT CHARACTER}" for c in text)

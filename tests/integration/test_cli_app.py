@@ -287,6 +287,8 @@ def test_logs(cli: Cli) -> None:
         out, err = both.communicate(timeout=WAIT_SECONDS)
     assert (len(out.splitlines()), err) == (2, "wörse\n")
     assert cli("logs", "log", "--stderr") == "wörse\n"
+    assert cli("logs", "log", "--stderr", "--since", "1h", "--timestamps").endswith("000Z wörse\n")
+    assert cli("logs", "log", "--until", "1h", "--follow") == ""
     assert "no such instance" in cli("logs", "log", "--instance", "other", code=ExitCode.FAILED)
 
     with cli.start("logs", "log", "--follow", "-n", "0", stdout=subprocess.PIPE) as following:

@@ -62,6 +62,8 @@ def test_stored_job_gets_its_secret_and_passes_on_its_output_and_exit_code(marat
     code, out, err = job(marathon, "run", "store.dump", login="ci")
     assert (code, "store.dump 7 7\n" in out, "failed\n" in err) == (3, True, True), err
     assert job(marathon, "logs", "store.dump", login="guest")[:2] == (0, out)
+    stamped = job(marathon, "logs", "store.dump", "--since", "1h", "--timestamps", login="guest")[1]
+    assert [line.partition("000Z ")[2] for line in stamped.splitlines()] == out.splitlines()
     (run,) = json.loads(job(marathon, "history", "store.dump", "-o", "json")[1])["runs"]
     assert (run["status"], run["exitCode"]) == ("FAILED", 3)
     assert "failed (exit code 3)" in job(marathon, "list")[1]

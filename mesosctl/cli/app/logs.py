@@ -12,16 +12,19 @@ from contextlib import suppress
 import click
 
 from mesosctl.cli.connection import connection_options, id_argument
+from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.screen import echo, echo_task_output
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.causes.buffering import explain_missing_output
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.log_stream import LogLines, LogStream
-from mesosctl.inspection.apps.logs import STREAMS
+from mesosctl.inspection.apps.log_selection import LogSelection
+from mesosctl.inspection.apps.log_stream import LogItem, LogLines, LogStream
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
+from mesosctl.shared.log_pages import STREAMS
 from mesosctl.support.snippets import format_snippet
 from mesosctl.support.text import printable
 
+DEFAULT_LINES = 100
 COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 
 
@@ -49,11 +52,12 @@ COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
     "--lines",
     "--tail",
     type=click.IntRange(min=0),
-    default=100,
-    show_default=True,
     metavar="N",
-    help="How many lines to show from the end of each log.",
+    help=f"How many lines to show from the end of each log. Default: {DEFAULT_LINES}, or all with --since or --until.",
 )
+@since_option
+@until_option
+@timestamps_option
 @click.option(
     "--agent-user", metavar="NAME[:SECRET]", help="The user for the master and the agents. SECRET is as for --user."
 )
@@ -64,7 +68,10 @@ def logs(
     stderr: bool,
     name: str | None,
     instance: str | None,
-    lines: int,
+    lines: int | None,
+    since: str | None,
+    until: str | None,
+    timestamps: bool,
     agent_user: str | None,
     connection: ClusterConnection,
 ) -> ExitCode:
@@ -74,10 +81,13 @@ def logs(
     wrote to standard output is printed to standard output, and what they wrote to standard error is printed to standard
     error.
 
+    With --since, --until or --timestamps, all lines are merged by time, including those of instances that have ended.
+
     \b
     Examples:
       mesosctl app logs web
       mesosctl app logs web --follow --tail 20
+      mesosctl app logs web --since 1h --until 30m --timestamps
     """
     if name and stderr:
         raise UsageError("--file and --stderr cannot be combined")
@@ -89,17 +99,22 @@ def logs(
     else:
         file_names = STREAMS
 
+    has_period = bool(since or until)
+    if lines is None and not has_period:
+        lines = DEFAULT_LINES
+    selection = LogSelection(lines=lines, since=since, until=until, timestamps=timestamps)
+
     # Make the id absolute: `web` becomes `/web`.
     id = absolute(id)
     # If the app does not exist, `suggest_ids_if_not_found` adds the ids of similar apps to the error.
     with suggest_ids_if_not_found(connection, id):
-        stream = LogStream(connection.open_logs(agent_user), id, file_names, instance or "", follows=follow)
+        stream = LogStream(connection.open_logs(agent_user), id, file_names, instance or "", selection, follows=follow)
     if stream.is_empty and not follow:
         what = f"{id} has no {'such instance' if instance else 'instances'}"
         raise MesosctlError(what, fix=f"see why: {connection.format_command(f'show {id}')}")
 
-    _print_lines(stream.read_last_lines(lines))
-    if stream.is_silent and lines and file_names == STREAMS:
+    _print_lines(stream.read_last_lines())
+    if stream.is_silent and lines and not has_period and file_names == STREAMS:
         _explain_silence(connection, id)
     if follow:
         with suppress(KeyboardInterrupt):
@@ -122,19 +137,18 @@ def _explain_silence(connection: ClusterConnection, id: str) -> None:
     echo(text, wrap=True, escape=True, err=True)
 
 
-def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
-    """Print the tasks' lines, and any errors that occurred while reading them.
+def _print_lines(items: Iterable[LogItem]) -> None:
+    """Print the tasks' lines, and any notes and errors about them.
 
     `file_number` is the position of a line's file among the files that are read. By default, those files are a task's
     stdout (0) and stderr (1). Lines from the second file go to our own standard error.
     """
     for item in items:
-        if isinstance(item, MesosctlError):
+        if not isinstance(item, LogLines):
             echo(f"mesosctl: {item}", escape=True, err=True)
             continue
         prefix = _make_label(item) if item.needs_label else ""
-        for line in item.lines:
-            echo_task_output(line, label=prefix, err=item.file_number > 0)
+        echo_task_output(item.text, label=prefix, err=item.file_number > 0, nl=False)
 
 
 def _make_label(lines: LogLines) -> str:

@@ -18,6 +18,7 @@ import click
 from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.envelope import with_output_document
+from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.output.job_runs import RunJobView, StopJobView, show_remark, write_output
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.definitions.jobs import job_id
@@ -25,6 +26,7 @@ from mesosctl.definitions.one_off_jobs import DEFAULT_CPUS, DEFAULT_MEM, MIN_CPU
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_runs import copy_output
+from mesosctl.inspection.apps.log_selection import LogSelection
 from mesosctl.operations.apps.job_run import RunJob
 from mesosctl.operations.apps.job_stop import StopJob
 
@@ -190,20 +192,36 @@ def stop(
     metavar="N",
     help="Show only this many lines from the end of each log.",
 )
+@since_option
+@until_option
+@timestamps_option
 @connection_options
-def logs(id: str, run_id: str | None, follow: bool, lines: int | None, connection: ClusterConnection) -> None:
+def logs(
+    id: str,
+    run_id: str | None,
+    follow: bool,
+    lines: int | None,
+    since: str | None,
+    until: str | None,
+    timestamps: bool,
+    connection: ClusterConnection,
+) -> None:
     """Show the output of a job's run.
 
     Without RUN, the last run is shown. `mesosctl job history` lists the ids of the others. What the job wrote to
     standard output is printed to standard output, and what it wrote to standard error is printed to standard error.
+
+    With --since, --until or --timestamps, the two are merged by time. With --since or --until and no RUN, all runs in
+    that period are shown, one after another.
 
     \b
     Example:
       mesosctl job logs shop.dump
     """
     id = job_id(id)
+    selection = LogSelection(lines=lines, since=since, until=until, timestamps=timestamps)
     print_notice = partial(show_remark, id)  # for mesosctl's own messages about the job, on standard error
 
     # Ctrl-C is the normal way to stop following.
     with suppress(KeyboardInterrupt) if follow else nullcontext():
-        copy_output(connection, id, run_id, follow=follow, lines=lines, write=write_output, tell=print_notice)
+        copy_output(connection, id, run_id, follow=follow, selection=selection, write=write_output, tell=print_notice)

@@ -7,6 +7,7 @@ missed runs separately. This module merges them into one list of `ListedRun`.
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import datetime
 
 import msgspec
 
@@ -14,6 +15,8 @@ from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_output import RunOutput, Write
+from mesosctl.inspection.apps.log_selection import LogSelection
+from mesosctl.shared.log_pages import MICROSECONDS, PRECISION, Period
 from mesosctl.shared.marathon_model.answers.jobs import (
     FinishedRun,
     JobStatus,
@@ -62,31 +65,58 @@ def copy_output(
     run_id: str | None,
     *,
     follow: bool,
-    lines: int | None,
+    selection: LogSelection,
     write: Write,
     tell: Callable[[str], None],
 ) -> None:
     """Pass the output of a run of the job `id` to `write`. Raises MesosctlError.
 
     A run has one task for each attempt. With `follow`, the output of all the run's tasks is copied until the run has
-    finished. Otherwise only the output of the last task is copied. With `lines`, the output starts that many lines
-    before the end. `tell` receives messages about the run, such as why the run is waiting.
+    finished. Otherwise only the last task is copied, unless the selection is by time. `tell` receives messages about
+    the run, such as why the run is waiting.
 
     If `run_id` is None, the latest run that has launched a task is used. With `follow`, a run that is still waiting for
-    its first task qualifies too.
+    its first task qualifies too. With a period, the earlier runs in that period come before it.
     """
-    newest_first = reversed(merge_runs(fetch_job_with_runs(connection, id)))
+    job = fetch_job_with_runs(connection, id)
+    newest_first = reversed(merge_runs(job))
     runs = (run for run in newest_first if run_id is None or run.id == run_id)
     run = next((run for run in runs if run.tasks or (follow and not run.has_ended)), None)
     if run is None or run.id is None:
         what = f"{id} has no output for run {run_id}" if run_id else f"{id} has no output yet: no run has been launched"
         raise MesosctlError(what, fix=f"see: {connection.format_command(f'history {id}', 'job')}")
 
-    output = RunOutput(JobClient(connection.marathon), id, write, tell, lines)
+    output = RunOutput(JobClient(connection.marathon), id, write, tell, selection)
+    if run_id is None and (period := selection.resolve_period()):
+        if _may_lack_runs(job, period):
+            tell("Marathon lists only the latest runs, so earlier ones may be missing")
+        for earlier in reversed(list(runs)):
+            if not _has_finished_before(earlier.finished_at, period):
+                output.copy_ended_tasks(earlier.tasks)
+
     if follow:
         output.follow(run.id)
     else:
-        output.copy_new_output(run.tasks[-1])
+        output.copy_ended_tasks(run.tasks[:-1] if selection.is_by_time else ())
+        output.copy_new_output(run.tasks[-1], is_last=True)
+
+
+def _has_finished_before(finished_at: str | None, period: Period) -> bool:
+    if finished_at is None:
+        return False
+    return datetime.fromisoformat(finished_at).timestamp() * MICROSECONDS + PRECISION < period.since
+
+
+def _may_lack_runs(job: JobStatus, period: Period) -> bool:
+    """Return whether Marathon may have dropped a run of the period from the job's history."""
+    history = job.history or RunHistory()
+    for count, kept in (
+        (history.success_count, history.successful_finished_runs),
+        (history.failure_count, history.failed_finished_runs),
+    ):
+        if count > len(kept) and not any(_has_finished_before(run.finished_at, period) for run in kept):
+            return True
+    return False
 
 
 def merge_runs(job: JobStatus) -> list[ListedRun]:

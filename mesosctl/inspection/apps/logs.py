@@ -9,22 +9,24 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Protocol
 
 from mesosctl.clients import specs
-from mesosctl.clients.answers import LogPart, LogSourceAnswer
-from mesosctl.clients.errors import MarathonError, NotFound
+from mesosctl.clients.answers import LogSourceAnswer
+from mesosctl.clients.errors import NotFound
+from mesosctl.clients.log_files import MarathonFiles
+from mesosctl.clients.log_reader import LogReader, list_lines
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.sandbox import Agents, SandboxError, Tail
+from mesosctl.clients.sandbox import Agents, SandboxError, SandboxFiles
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
+from mesosctl.shared.log_pages import STREAMS, Period
 from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, strip_executor_lines
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
-STREAMS = ("stdout", "stderr")
 RECENT_SECONDS = 600.0
 """For this many seconds after a crash, the crashed task's output is shown along with the running tasks' output."""
+_SEARCHED_BYTES = 2**20
 EXCERPT_LINES = 12
 EXCERPT_COLUMNS = 300
 SANDBOX = "<sandbox>"
@@ -70,22 +72,6 @@ class LogExcerpt:
     """Why the output could not be read, or None if it was read."""
 
 
-class FileTail(Protocol):
-    """Reads a task's file piece by piece. `Tail` reads from the agent, and `_MarathonTail` through Marathon."""
-
-    def last(self, lines: int) -> list[str]:
-        """Return this many complete lines from the end of the file."""
-        ...
-
-    def more(self) -> list[str]:
-        """Return the complete lines that have been added since the last call."""
-        ...
-
-    def end(self) -> list[str]:
-        """Return the unfinished last line, if there is one."""
-        ...
-
-
 class TaskLogs:
     """Lists the tasks of an app or pod, and opens their files through Marathon or on the agents.
 
@@ -97,6 +83,8 @@ class TaskLogs:
         self._marathon = marathon
         self._get_agents = agents
         self._direct = direct
+        self.complete_since: float | None = None
+        """`list_sources` has returned all tasks that have ended after this Unix time. None if that time is unknown."""
         self._reads_through_marathon = False
         """Whether files are read through Marathon. `list_sources` sets this flag, so call that method before
         `open_file`.
@@ -109,7 +97,8 @@ class TaskLogs:
         app has no instances.
         """
         # The tasks whose logs Marathon can serve, or None if this Marathon does not serve logs at all.
-        listed = self._marathon.log_sources(id)
+        answer = self._marathon.log_sources(id)
+        listed, self.complete_since = (answer.sources, answer.complete_since) if answer else (None, None)
         self._reads_through_marathon = listed is not None and not self._direct
 
         try:
@@ -133,15 +122,15 @@ class TaskLogs:
         crashed = next(failed, None) if is_worth_showing else None
         return [_make_source(task, crashed=task is crashed) for task in listed]
 
-    def open_file(self, id: str, task: Instance, name: str) -> FileTail:
+    def open_file(self, id: str, task: Instance, name: str, period: Period | None = None) -> LogReader:
         """Return a reader for the file `name` in the sandbox of a task that `list_sources` has returned."""
 
-        def open_on_agent() -> Tail:
-            return Tail(self._get_agents().connect_to_agent(task), task, name)
+        def open_on_agent() -> SandboxFiles:
+            return SandboxFiles(self._get_agents().connect_to_agent(task), task)
 
         if self._reads_through_marathon and name in STREAMS:
-            return _MarathonTail(self._marathon, id, task, name, open_on_agent)
-        return open_on_agent()
+            return LogReader(MarathonFiles(self._marathon, id, task.task, open_on_agent), name, period)
+        return LogReader(open_on_agent(), name, period)
 
     def read_excerpt(self, id: str, instance: Instance) -> LogExcerpt:
         """Return the last lines of an instance's stdout and stderr, or the error that prevents reading them.
@@ -161,7 +150,8 @@ class TaskLogs:
     def _read_file_end(self, id: str, source: LogSource, name: str) -> FileEnd:
         """Return the last few lines that the task itself has written to a file, with long lines shortened."""
         reader = self.open_file(id, source.task, name)
-        task_lines = strip_executor_lines([*reader.last(SEARCHED_LINES), *reader.end()])
+        reader.seek(SEARCHED_LINES, max_bytes=_SEARCHED_BYTES)
+        task_lines = strip_executor_lines(list_lines(reader.read(), reader.finish()))
         return FileEnd(name=name, source=source, lines=tuple(map(shorten_line, task_lines[-EXCERPT_LINES:])))
 
 
@@ -183,80 +173,6 @@ def add_advice(error: MesosctlError) -> MesosctlError:
         return error
     fix = "this file is read from the agent itself: pass -i FILE instead of --marathon, and --via-ssh if needed"
     return SandboxError(error.what, where=error.where, fix=fix)
-
-
-class _MarathonTail:
-    """Reads a task's stdout or stderr through Marathon. It implements `FileTail`.
-
-    If Marathon refuses the first request, this class reads from the agent instead. Marathon may refuse because it lacks
-    the credentials that the agents require.
-    """
-
-    def __init__(
-        self, marathon: MarathonClient, id: str, task: Instance, name: str, open_on_agent: Callable[[], Tail]
-    ) -> None:
-        self._read: Callable[..., LogPart] = lambda **position: marathon.log_part(id, task.task, name, **position)
-        self._open_on_agent = open_on_agent
-        self._agent_tail: Tail | None = None
-        """The reader on the agent, once Marathon has refused."""
-        self._offset: int | None = None
-        self._unfinished_line = ""
-
-    def last(self, lines: int) -> list[str]:
-        try:
-            return self._consume_part(self._read(tail=lines))
-        except MarathonError as refusal:
-            return self._fall_back_to_agent(refusal, lambda tail: tail.last(lines))
-
-    def more(self) -> list[str]:
-        """Return the complete lines that have been added since the last call. Raises MarathonError."""
-        if self._agent_tail:
-            return self._agent_tail.more()
-
-        lines: list[str] = []
-        while True:
-            try:
-                part = self._read(offset=self._offset or 0)
-            except MarathonError as refusal:
-                if self._offset is None:  # this was the first request
-                    return self._fall_back_to_agent(refusal, Tail.more)
-                # Return the lines that this call has already read, because raising would lose them. If the error
-                # persists, the next call raises it.
-                if lines:
-                    return lines
-                raise
-
-            if part.size < (self._offset or 0):  # the file was rotated
-                self._offset, self._unfinished_line = 0, ""
-                continue
-            lines += self._consume_part(part)
-            if not part.data or part.next_offset >= part.size:
-                return lines
-
-    def end(self) -> list[str]:
-        rest, self._unfinished_line = self._unfinished_line, ""
-        if self._agent_tail:
-            return self._agent_tail.end()
-        return [rest] if rest else []
-
-    def _consume_part(self, part: LogPart) -> list[str]:
-        """Advance past a piece of the file, and return the lines that it completes."""
-        self._offset = part.next_offset
-        *lines, self._unfinished_line = (self._unfinished_line + part.data).split("\n")
-        return lines
-
-    def _fall_back_to_agent(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
-        """Switch to reading from the agent, and return the result of `read`.
-
-        If the agent cannot be read either, raise Marathon's error, `refusal`.
-        """
-        try:
-            tail = self._open_on_agent()
-            lines = read(tail)
-        except MesosctlError:
-            raise refusal from None
-        self._agent_tail = tail
-        return lines
 
 
 def _list_current_sources(state: AppState) -> list[LogSource]:

@@ -21,7 +21,7 @@ from typing import Protocol
 
 from mesosctl.clients import endpoints
 from mesosctl.clients.master import Agent, Master
-from mesosctl.clients.sandbox import Tail
+from mesosctl.clients.sandbox import SandboxFiles
 from mesosctl.clients.scheduler import TransientFramework
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
@@ -34,6 +34,7 @@ from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.transport.http.client import HttpClient
 
+_LOG_BYTES = 2**16
 LOG_SECONDS = 15.0
 """How long to wait for the task's first line of output."""
 _THREADS = 32
@@ -181,10 +182,11 @@ def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], 
     instance = Instance(task=task.id, state="TASK_RUNNING", host=name, ports=(task.port,), agent=task.agent_id)
     deadline = time.monotonic() + LOG_SECONDS
     with closing(connect(endpoints.build_service_url(cluster, task.host, Role.AGENT))) as server:
-        tail = Tail(server, instance, "stdout")
+        files = SandboxFiles(server, instance)
         try:
             while time.monotonic() < deadline:
-                for line in tail.more():
+                output = files.read_file("stdout", 0, _LOG_BYTES).data.decode(errors="replace")
+                for line in output.split("\n")[:-1]:
                     if line == _LISTENING:
                         return None
                     if line.startswith(_IDLE):

@@ -16,6 +16,7 @@ import mesosctl.cli
 from mesosctl.cli.questions import add_cluster_name
 from mesosctl.clients import specs
 from mesosctl.clients.errors import MarathonError, NotFound
+from mesosctl.clients.log_reader import list_lines
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import build_states
 from mesosctl.definitions.files import Definition
@@ -372,7 +373,7 @@ def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
         "/v2/logs/sources": {"sources": [source]},
         "/v2/apps/web": {"app": app()},
         "/state": {"frameworks": [{"executors": [{"id": "t", "directory": "/sandbox"}]}]},
-        "/api/v1": {"read_file": {"size": 3, "data": base64.b64encode(b"hi\n").decode()}},
+        "/files/read": {"page": {"data": base64.b64encode(b"hi\n").decode(), "marks": [[3, 0, 0]]}},
     }
 
     def route(method: str, path: str, body: object) -> tuple[int, object]:
@@ -383,10 +384,10 @@ def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
         agents: Any = SimpleNamespace(connect_to_agent=lambda instance: HttpClient(asked.url))
         logs = TaskLogs(MarathonClient([HttpClient(asked.url)]), lambda: agents)
         (listed,) = logs.list_sources("/web")
-        assert logs.open_file("/web", listed.task, "stdout").last(5) == ["hi"]
+        assert list_lines(logs.open_file("/web", listed.task, "stdout").read()) == ["hi"]
         del answers["/state"]
         with pytest.raises(MarathonError, match="does not know this login"):
-            logs.open_file("/web", listed.task, "stdout").last(5)
+            logs.open_file("/web", listed.task, "stdout").seek(5)
 
 
 def test_diffs_say_that_a_secret_changes_and_do_not_show_it() -> None:

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from mesosctl.clients import endpoints
-from mesosctl.clients.sandbox import Agents, SandboxError, Tail
+from mesosctl.clients.log_reader import LogReader, list_lines
+from mesosctl.clients.sandbox import Agents, SandboxError, SandboxFiles
 from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inventory.load import load_inventory
@@ -26,7 +27,7 @@ def instance(task: str = TASK, agent: str = "S1", host: str = "a1") -> Instance:
 
 
 class Agent:
-    """Plays an agent with one sandbox."""
+    """Plays an agent of Apache Mesos with one sandbox."""
 
     def __init__(self, executor: dict[str, Any] | None = None, group: str = "executors") -> None:
         self.files: dict[str, bytes] = {}
@@ -35,6 +36,8 @@ class Agent:
     def __call__(self, method: str, path: str, body: Any) -> tuple[int, Any]:
         if path == "/state":
             return 200, {"frameworks": [{}], "completed_frameworks": [self._framework]}
+        if path.startswith("/files/read?"):
+            return 200, {"data": "", "offset": 0}
         assert (method, path, body["type"]) == ("POST", "/api/v1", "READ_FILE")
         call = body["read_file"]
         if call["path"] not in self.files:
@@ -47,32 +50,41 @@ class Agent:
         }
 
 
+def open_stdout(url: str, task: Instance) -> LogReader:
+    return LogReader(SandboxFiles(HttpClient(url), task), "stdout")
+
+
+def read_last(reader: LogReader, count: int) -> list[str]:
+    reader.seek(count)
+    return list_lines(reader.read())
+
+
 class TestTail:
     @pytest.mark.parametrize("count", [1, 3, 300, 5000])
     @pytest.mark.parametrize("lines", [4, 500])
     def test_the_last_lines(self, lines: int, count: int, monkeypatch: pytest.MonkeyPatch) -> None:
-        """The long file has three chunks, and a whole chunk takes several answers."""
-        monkeypatch.setattr("mesosctl.clients.sandbox.CHUNK_BYTES", 2 * MOST + 1)
+        """The long file has several pages, and a whole page takes several answers."""
+        monkeypatch.setattr("mesosctl.clients.log_reader.MIN_PAGE_BYTES", 2 * MOST + 1)
         text = "".join(f"línea {n}\n" for n in range(lines))
         agent = Agent()
         agent.files["/box/stdout"] = text.encode()
         with serving(agent) as asked:
-            tail = Tail(HttpClient(asked.url), instance(), "stdout")
-            assert tail.last(count) == text.splitlines()[-count:]
-            assert tail.more() == tail.end() == []
+            tail = open_stdout(asked.url, instance())
+            assert read_last(tail, count) == text.splitlines()[-count:]
+            assert list_lines(tail.read()) == list_lines(tail.finish()) == []
 
     def test_what_is_added(self) -> None:
         agent = Agent()
         with serving(agent) as asked:
-            tail = Tail(HttpClient(asked.url), instance(), "stdout")
-            assert tail.last(10) == []  # it is not there yet
+            tail = open_stdout(asked.url, instance())
+            assert read_last(tail, 10) == []  # it is not there yet
             agent.files["/box/stdout"] = b"one\ntw" + "ö".encode()[:1]
-            assert tail.more() == ["one"]
+            assert list_lines(tail.read()) == ["one"]
             agent.files["/box/stdout"] += "ö".encode()[1:] + b"\n" + b"x" * (3 * MOST) + b"\nrest\xff"
-            assert tail.more() == ["twö", "x" * (3 * MOST)]
-            assert tail.end() == ["rest�"]
+            assert list_lines(tail.read()) == ["twö", "x" * (3 * MOST)]
+            assert list_lines(tail.finish()) == ["rest�"]
             agent.files["/box/stdout"] = b"anew\n"
-            assert tail.more() == ["anew"]
+            assert list_lines(tail.read()) == ["anew"]
 
     @pytest.mark.parametrize(
         ("executor", "path"),
@@ -87,11 +99,11 @@ class TestTail:
         agent = Agent(executor, group)
         agent.files[path] = b"found\n"
         with serving(agent) as asked:
-            assert Tail(HttpClient(asked.url), instance(), "stdout").last(1) == ["found"]
+            assert read_last(open_stdout(asked.url, instance()), 1) == ["found"]
 
     def test_no_sandbox(self) -> None:
         with serving(Agent()) as asked, pytest.raises(SandboxError, match="no sandbox for other"):
-            Tail(HttpClient(asked.url), instance("other"), "stdout").last(1)
+            read_last(open_stdout(asked.url, instance("other")), 1)
 
     @pytest.mark.parametrize(
         ("status", "body", "said"),
@@ -99,7 +111,7 @@ class TestTail:
     )
     def test_an_agent_that_does_not_answer(self, status: int, body: bytes, said: str) -> None:
         with serving(lambda *_: (status, body)) as asked, pytest.raises(SandboxError, match=said):
-            Tail(HttpClient(asked.url), instance(), "stdout").last(1)
+            read_last(open_stdout(asked.url, instance()), 1)
 
 
 class TestAgents:

@@ -15,7 +15,7 @@ SETS_TITLE = "\x1b]0;TITLE\x07"
 def test_a_log_line_cannot_command_a_terminal(capsys, monkeypatch, is_terminal, printed):
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
     source = SimpleNamespace(task=SimpleNamespace(task="web.1"), crashed=True, label="web.1")
-    _print_lines([LogLines(source=source, file_number=0, lines=[SETS_TITLE], needs_label=True)])
+    _print_lines([LogLines(source=source, file_number=0, text=f"{SETS_TITLE}\n", needs_label=True)])
 
     label = "\x1b[31mweb.1 | \x1b[0m" if is_terminal else "web.1 | "
     assert capsys.readouterr().out == f"{label}{printed}\n"

@@ -40,10 +40,6 @@ def without_chatter(text: str) -> str:
     return _CHATTER_LINE.sub("", text)
 
 
-def is_chatter(line: str) -> bool:
-    return bool(_CHATTER_LINE.match(line))
-
-
 def strip_executor_lines(lines: Iterable[str]) -> list[str]:
     """Return only what the task itself has written.
 

@@ -1,0 +1,135 @@
+"""Fetches pages of a task's logs through Marathon, and makes pages from plain files where a server has none."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from itertools import accumulate, pairwise
+from typing import NamedTuple, Protocol
+
+from mesosctl.clients.errors import InvalidDefinition, MarathonError
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.errors import MesosctlError
+from mesosctl.shared.log_pages import MAX_ROTATED_FILES, STREAMS, Extent, LogPage, Mark, Period, find_file, name_file
+
+_HEAD_BYTES = 256
+
+
+class FilePiece(NamedTuple):
+    data: bytes
+    next_offset: int
+    file_size: int
+
+
+_EMPTY = FilePiece(b"", 0, 0)
+
+
+class LogFiles(Protocol):
+    """The files of one task."""
+
+    def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
+        """Return a page of a log, or None if the servers have no pages for it."""
+
+    def read_file(self, name: str, offset: int, length: int) -> FilePiece:
+        """Return a piece of a single file. A missing file counts as empty."""
+
+
+class MarathonFiles:
+    """Reads a task's stdout and stderr through Marathon. It implements `LogFiles`.
+
+    If Marathon refuses the first request, the files that `open_on_agent` returns are read instead. Marathon may refuse
+    because it lacks the credentials that the agents require.
+    """
+
+    def __init__(
+        self, marathon: MarathonClient, id: str, task: str, open_on_agent: Callable[[], LogFiles] | None = None
+    ) -> None:
+        self._read = partial(marathon.log_part, id, task)
+        self._open_on_agent = open_on_agent
+        self._on_agent: LogFiles | None = None
+
+    def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
+        if self._on_agent:
+            return self._on_agent.read_page(name, position, length, period)
+        try:
+            page = self._read(name, position=position, length=length, **(period._asdict() if period else {})).page
+        except MarathonError as refusal:
+            if self._open_on_agent is None:
+                raise
+            try:
+                files = self._open_on_agent()
+                page = files.read_page(name, position, length, period)
+            except MesosctlError:
+                raise refusal from None
+            self._on_agent = files
+        self._open_on_agent = None
+        return page
+
+    def read_file(self, name: str, offset: int, length: int) -> FilePiece:
+        if self._on_agent:
+            return self._on_agent.read_file(name, offset, length)
+        part = self._read(name, offset=offset, length=length)
+        return FilePiece(part.data.encode(), part.next_offset, part.size)
+
+
+class UnindexedLog:
+    """Makes pages without times, for Apache Mesos, for mesosctl before 0.9, and for files other than logs.
+
+    Only this object knows their positions. When the files are rotated under it, it continues with the current file,
+    after a gap. `after` is the position up to which the log has been read from an index, or 0.
+    """
+
+    def __init__(self, files: LogFiles, name: str, after: int) -> None:
+        self._files = files
+        self._name = name
+        self.sees_rotated_files = True
+        self._heads = [files.read_file(name, 0, _HEAD_BYTES)]
+        """The beginning of each file, newest first."""
+        self._first_rotated = head = self._read_rotated_head(1)
+        while head.file_size and not after and len(self._heads) <= MAX_ROTATED_FILES:
+            self._heads.append(head)
+            head = self._read_rotated_head(len(self._heads))
+        self._start = after + 1 if after or len(self._heads) > 1 else 0
+
+    def read_page(self, position: int, length: int) -> LogPage:
+        extents = self._list_extents()
+        number, position = find_file(extents, position)
+        if not length:
+            return LogPage(extents, position)
+
+        age, start = len(extents) - 1 - number, extents[number].start
+        piece = self._files.read_file(name_file(self._name, age), position - start, length)
+        if self._detect_rotation(age, piece):
+            self._first_rotated = self._read_rotated_head(1)
+            self._heads, self._start = [_EMPTY], extents[-1].end + 1
+            return self.read_page(self._start, length)
+
+        marks = (Mark(start + piece.next_offset),) if piece.data else ()
+        return LogPage(self._list_extents(), position, piece.data, marks)
+
+    def _detect_rotation(self, age: int, piece: FilePiece) -> bool:
+        """Return whether `piece` may be from another file than the known one. If not, note how far that has grown."""
+        known = self._heads[age]
+        if age:
+            return self._read_rotated_head(age) != known
+        # An empty file looks the same before and after a rotation.
+        if not known.file_size and self._read_rotated_head(1) != self._first_rotated:
+            return True
+
+        head = self._files.read_file(self._name, 0, _HEAD_BYTES) if piece.file_size else _EMPTY
+        if known.file_size <= piece.file_size <= head.file_size and head.data.startswith(known.data):
+            self._heads[0] = head
+            return False
+        return True
+
+    def _read_rotated_head(self, age: int) -> FilePiece:
+        if self._name in STREAMS and self.sees_rotated_files:
+            try:
+                return self._files.read_file(name_file(self._name, age), 0, _HEAD_BYTES)
+            except InvalidDefinition:  # Marathon refuses the file's name.
+                self.sees_rotated_files = False
+        return _EMPTY
+
+    def _list_extents(self) -> tuple[Extent, ...]:
+        borders = accumulate((head.file_size for head in reversed(self._heads)), initial=self._start)
+        return tuple(Extent(start, end, is_seamless=start == self._start) for start, end in pairwise(borders))
