@@ -75,23 +75,21 @@ class MarathonFiles:
 class UnindexedLog:
     """Makes pages without times, for Apache Mesos, for mesosctl before 0.9, and for files other than logs.
 
-    Only this object knows their positions. When the files are rotated under it, it continues with the current file,
-    after a gap. `after` is the position up to which the log has been read from an index, or 0.
+    Only this object knows their positions. It recognizes a rotated file by its first bytes. `after` is the position up
+    to which the log has been read from an index, or 0.
     """
 
     def __init__(self, files: LogFiles, name: str, after: int) -> None:
         self._files = files
         self._name = name
         self.sees_rotated_files = True
-        self._heads = [files.read_file(name, 0, _HEAD_BYTES)]
+        self._first_rotated = _EMPTY
+        heads = self._read_heads()
+        self._heads = heads[:1] if after else heads
         """The beginning of each file, newest first."""
-        self._first_rotated = head = self._read_rotated_head(1)
-        while head.file_size and not after and len(self._heads) <= MAX_ROTATED_FILES:
-            self._heads.append(head)
-            head = self._read_rotated_head(len(self._heads))
         self._start = after + 1 if after or len(self._heads) > 1 else 0
 
-    def read_page(self, position: int, length: int) -> LogPage:
+    def read_page(self, position: int, length: int, attempts: int = 5) -> LogPage:
         extents = self._list_extents()
         number, position = find_file(extents, position)
         if not length:
@@ -100,9 +98,10 @@ class UnindexedLog:
         age, start = len(extents) - 1 - number, extents[number].start
         piece = self._files.read_file(name_file(self._name, age), position - start, length)
         if self._detect_rotation(age, piece):
-            self._first_rotated = self._read_rotated_head(1)
-            self._heads, self._start = [_EMPTY], extents[-1].end + 1
-            return self.read_page(self._start, length)
+            if not attempts:
+                raise MesosctlError(f"{self._name} is replaced faster than it can be read", fix="try again")
+            self._follow_rotation(age, extents)
+            return self.read_page(position, length, attempts - 1)
 
         marks = (Mark(start + piece.next_offset),) if piece.data else ()
         return LogPage(self._list_extents(), position, piece.data, marks)
@@ -121,6 +120,25 @@ class UnindexedLog:
             self._heads[0] = head
             return False
         return True
+
+    def _follow_rotation(self, age: int, extents: tuple[Extent, ...]) -> None:
+        """Keep the positions if the file that was being read can be found again. Otherwise continue after a gap."""
+        known, heads = self._heads[age], self._read_heads()
+        for new_age, head in enumerate(heads):
+            if new_age > age and 0 < known.file_size <= head.file_size and head.data.startswith(known.data):
+                self._heads = heads[: len(self._heads) + new_age - age]
+                older_bytes = sum(older.file_size for older in self._heads[new_age + 1 :])
+                self._start = max(0, extents[-1 - age].start - older_bytes)
+                return
+        self._heads, self._start = heads[:1], extents[-1].end + 1
+
+    def _read_heads(self) -> list[FilePiece]:
+        heads = [self._files.read_file(self._name, 0, _HEAD_BYTES)]
+        self._first_rotated = head = self._read_rotated_head(1)
+        while head.file_size and len(heads) <= MAX_ROTATED_FILES:
+            heads.append(head)
+            head = self._read_rotated_head(len(heads))
+        return heads
 
     def _read_rotated_head(self, age: int) -> FilePiece:
         if self._name in STREAMS and self.sees_rotated_files:

@@ -202,6 +202,17 @@ def test_output_during_a_rotation_is_kept_or_its_loss_is_noted(can_collapse, mon
         assert list_notes(items) == ([] if list_lines(items) == list(task.written) else [log_reader.SEAM])
 
 
+def test_an_older_agent_may_rotate_while_its_log_is_read():
+    with running_task(can_collapse=False) as task:
+        task.has_pages = False
+        reader = LogReader(task, "stdout")
+        task.write(70)
+        reader.seek(None)
+        task.tick()
+        task.write(5)
+        assert list_lines(reader.read(), reader.read()) == list(task.written)
+
+
 def test_files_that_an_older_agent_has_rotated_are_in_every_period(task):
     task.write(70)
     rotate(task.path, LIMIT)
