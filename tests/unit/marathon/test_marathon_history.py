@@ -220,3 +220,16 @@ async def test_the_route_lists_an_app_a_pod_or_a_group_from_the_oldest_event(api
     assert await kinds("?limit=1") == [("/team/a", "deployed")]
     assert len(await kinds("")) == 5
     assert [(await api("GET", f"/v2/history?{query}")).status for query in ("id=/tea", "limit=-1")] == [404, 422]
+
+
+def test_the_end_of_the_last_forgotten_task_is_known() -> None:
+    world = World()
+    world.put(APP)
+    world.settle()
+    (instance,) = world.marathon.instances("/a")
+    first_end = world.clock.now()
+    for _ in range(history.MAX_ENDED_TASKS + 1):
+        assert world.marathon.history.find_last_forgotten_end("/a") == 0
+        world.marathon.history.record_ended_tasks(instance)
+        world.clock.advance(1)
+    assert world.marathon.history.find_last_forgotten_end("/a") == first_end
