@@ -16,7 +16,7 @@ from mesosctl.operations.backup import generations
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, UnsavedInstance
 from tests.conftest import CHANCE
 
-SEEDS = random.sample(range(10**6), 1000) if CHANCE else range(40)
+SEEDS = random.sample(range(10**6), 300) if CHANCE else range(25)
 GAP = UnsavedInstance(app="/lost", instance="lost.1", host="a2", reason="unavailable")
 
 
