@@ -21,7 +21,7 @@ from tests.bench.framework import Framework, task
 from tests.bench.processes import descendants, megabytes, run_seconds
 from tests.integration.programs import Programs
 
-LIMITS = ("--enforce_container_mem=true", "--enforce_container_cpus=true")
+LIMITS = ("--enforce_container_mem=true", "--enforce_container_cpus=true", "--task_log_size=10MB")
 """The flags of an agent in a new cluster."""
 
 
@@ -84,7 +84,7 @@ def main() -> None:
     parser.add_argument("other", type=Path, help="the checkout to compare with")
     parser.add_argument("--tasks", type=int, default=100)
     parser.add_argument("--minutes", type=int, default=2)
-    parser.add_argument("--no-limits", action="store_true", help="give the tasks no cgroups for CPU and memory")
+    parser.add_argument("--no-limits", action="store_true", help="limit neither CPU, memory nor logs")
     options = parser.parse_args()
 
     flags, scrapes = () if options.no_limits else LIMITS, options.minutes * 60 // SCRAPE_SECONDS

@@ -52,6 +52,10 @@ class MesosContainerizer:
         self, isolators: Sequence[Isolator], fork_server: ForkServer, clock: Clock, limited: LimitExceededCallback
     ) -> None:
         self._isolators = isolators
+        self._limiting_isolators = [
+            isolator for isolator in isolators if type(isolator).find_exceeded_limit is not Isolator.find_exceeded_limit
+        ]
+        """The isolators that can report an exceeded limit. They are asked about every container each second."""
         self._fork_server = fork_server
         self._clock = clock
         self._on_limit_exceeded = limited
@@ -135,7 +139,7 @@ class MesosContainerizer:
                 await asyncio.sleep(_CLEAN_UP_SECONDS)
 
     def find_exceeded_limit(self, container_id: str) -> Ending | None:
-        for isolator in self._isolators:
+        for isolator in self._limiting_isolators:
             with suppress(OSError):
                 if ending := isolator.find_exceeded_limit(container_id):
                     return ending
@@ -201,7 +205,7 @@ class MesosContainerizer:
     def _start_tracking(self, container_id: str) -> None:
         """Include a container in the regular checks of limits, and start the checks if they are not running."""
         self._containers.add(container_id)
-        if self._isolators and not self._is_check_scheduled:
+        if self._limiting_isolators and not self._is_check_scheduled:
             self._is_check_scheduled = True
             self._clock.after(_LIMITS_SECONDS, self._check_limits)
 
