@@ -22,7 +22,14 @@ from collections.abc import Mapping, Sequence
 
 from mesosctl.model.report import Action, HostFailure, Status
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import MEMBER_EXPIRED, MEMBER_RENEWABLE, Obstacle, Resource, Service
+from mesosctl.resources.types import (
+    MEMBER_EXPIRED,
+    MEMBER_RENEWABLE,
+    Obstacle,
+    Resource,
+    Service,
+    get_restarted_service,
+)
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 
@@ -62,7 +69,9 @@ def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
 
     The service must not restart while the check of an `Obstacle` fails.
     """
-    return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
+    return [
+        item for item in resources if item.notify or get_restarted_service(item) or isinstance(item, Service | Obstacle)
+    ]
 
 
 def read_member_state(dry_run: ResultReader) -> RollingMember:
@@ -146,7 +155,7 @@ def make_held_back_failure(culprit: str) -> HostFailure:
         cause="held-back",
         message=f"not restarted: {culprit} did not start with the new configuration; this host keeps the old one",
         fix=f"fix the error in the log of {culprit}, and run this again. Until then, do not restart anything here by "
-        "hand: the new files are in place",
+        "hand: the new files may be in place",
     )
 
 

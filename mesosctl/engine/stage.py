@@ -219,8 +219,9 @@ class StageRun:
 
         With `foreign`, the copy has only the restarts of foreign services. Otherwise it has all the other resources.
         """
+        revert = self.mode.revert
         selected: dict[str, list[Resource]] = {}
         for name, resources in self.resources.items():
-            if matching := [resource for resource in resources if concerns_foreign_service(resource) is foreign]:
+            if matching := [item for item in resources if concerns_foreign_service(item, revert=revert) is foreign]:
                 selected[name] = matching
         return replace(self, resources=selected)

@@ -7,8 +7,10 @@
 from __future__ import annotations
 
 import base64
+import json
+from dataclasses import field
 from datetime import UTC, datetime
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
@@ -68,11 +70,8 @@ class DockerFacts:
     """
     has_live_restore_flag: bool = False
     """Whether the daemon's command line turns live-restore on."""
-    has_own_live_restore: bool = False
-    """Whether mesosctl has turned on live-restore in daemon.json permanently.
-
-    mesosctl may also turn on live-restore for the duration of one restart. That does not count here.
-    """
+    own_live_restore: str = ""
+    """The record of mesosctl's permanent live-restore. `tasks/docker/daemon_state.py` explains all the records."""
     stop_commands: tuple[str, ...] = ()
     """The `ExecStop` entries that systemd has loaded for docker.service, as `systemctl show` prints them."""
     swarm: bool = False
@@ -80,15 +79,18 @@ class DockerFacts:
     config: str = "/etc/docker/daemon.json"
     """The daemon's configuration file, which need not exist."""
     settings: str | None = None
-    """The content of the `config` file, or None if the file does not exist or was not read.
-
-    The file is only read if the daemon responds, if mesosctl may have to change the registry mirrors, or if mesosctl
-    has created it.
-    """
-    own_mirrors: tuple[str, ...] | None = None
-    """The registry mirrors that mesosctl has added to the `config` file, or None if the host has no such record."""
-    has_mirror_flag: bool = False
-    """Whether the daemon has `--registry-mirror` on its command line."""
+    """The content of the `config` file, or None if the file does not exist."""
+    is_config_ours: bool = False
+    """Whether mesosctl has created the `config` file."""
+    own_mirrors: tuple[str, ...] = ()
+    own_settings: dict[str, Any] = field(default_factory=dict, hash=False)
+    pending_change: dict[str, Any] = field(default_factory=dict, hash=False)
+    flags: tuple[str, ...] = ()
+    """Those options of the daemon's command line that compete with a reloadable key, without their values."""
+    info: dict[str, Any] = field(default_factory=dict, hash=False)
+    """The output of `docker info`. Like `has_data`, it is collected only for mirrors and `docker.settings`."""
+    has_data: bool = False
+    """Whether the engine has containers, images or volumes."""
     containers: tuple[str, ...] = ()
     """The running containers, which a restart of the daemon would stop.
 
@@ -130,13 +132,14 @@ class DockerFacts:
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/docker.sh` reads.
 
-    `docker_repository` is the URL, without its scheme, that the script searches apt's sources for. `docker_mirrors` is
-    "1" if the host should have registry mirrors. Both are empty unless the host is an agent.
+    `docker_repository` is the URL, without its scheme, that the script searches apt's sources for. `docker_declared`
+    is "1" if the host should have mirrors or `docker.settings`. Both are empty unless the host is an agent.
     """
     repository = cluster.docker.repository.partition("://")[2].rstrip("/")
+    is_declared = cluster.docker.mirrors or cluster.merge_docker_settings(host)
     return {
         "docker_repository": f"{repository}/linux/" if host.has(Role.AGENT) else "",
-        "docker_mirrors": "1" if cluster.docker.mirrors and host.has(Role.AGENT) else "",
+        "docker_declared": "1" if is_declared and host.has(Role.AGENT) else "",
     }
 
 
@@ -150,6 +153,7 @@ def read(answer: PrintedValues) -> DockerFacts:
     # The padding leaves these values empty if the daemon did not respond.
     live_restore, swarm, version = [*answer.first("docker_info").split(), "", "", ""][:3]
     settings = answer.all("docker_settings")
+    info = _parse_object(answer.first("docker_report"))
     defaults = DockerFacts()
 
     return DockerFacts(
@@ -164,13 +168,18 @@ def read(answer: PrintedValues) -> DockerFacts:
         version=version,
         live_restore={"true": True, "false": False}.get(live_restore),
         has_live_restore_flag=bool(answer.first("docker_live_restore_flag")),
-        has_own_live_restore=bool(answer.first("docker_own_live_restore")),
+        own_live_restore=answer.first("docker_own_live-restore"),
         stop_commands=tuple(answer.all("docker_stop_command")),
         swarm=swarm not in ("", "inactive"),
         config=answer.first("docker_config") or defaults.config,
         settings=base64.b64decode(settings[0]).decode(errors="surrogateescape") if settings else None,
-        own_mirrors=tuple(answer.first("docker_own_mirrors").split()) if answer.all("docker_own_mirrors") else None,
-        has_mirror_flag=bool(answer.first("docker_mirror_flag")),
+        is_config_ours=bool(answer.first("docker_created")),
+        own_mirrors=tuple(answer.first("docker_own_mirrors").split()),
+        own_settings=_parse_object(answer.first("docker_own_settings")),
+        pending_change=_parse_object(answer.first("docker_own_settings.pending")),
+        flags=tuple(answer.all("docker_flag")),
+        info=info,
+        has_data=bool(answer.first("docker_data") or info.get("Containers") or info.get("Images")),
         containers=tuple(sorted(task or name for name, task in answer.pairs("docker_container"))),
         recent_restart=_parse_recent_restart(answer),
         bridge_mtu=int(mtu) if (mtu := answer.first("docker_mtu")).isdecimal() else None,
@@ -180,6 +189,13 @@ def read(answer: PrintedValues) -> DockerFacts:
         has_addrtype_module=bool(answer.first("docker_addrtype")),
         podman=bool(answer.first("docker_podman")),
     )
+
+
+def _parse_object(text: str) -> dict[str, Any]:
+    try:
+        return dict(json.loads(text))
+    except (TypeError, ValueError):
+        return {}
 
 
 def _parse_recent_restart(answer: PrintedValues) -> EngineRestart | None:

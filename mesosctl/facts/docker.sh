@@ -1,7 +1,7 @@
 # shellcheck disable=SC2013,SC2016
 # Facts about the Docker engine of a host; read by docker.py. See host.sh for tell, note and the variables.
 # The head of the program sets docker_repository: Docker's repository without its scheme, or nothing;
-# and docker_mirrors, which is not empty if the host is to have registry mirrors.
+# and docker_declared, which is not empty if the host is to have registry mirrors or `docker.settings`.
 
 # docker_installed: sets _engines, the installed engines among the usual packages of Debian as `NAME VERSION`, and _cli,
 # which is not empty if docker-cli is installed. It reads dpkg's database and then its journal, as dpkg-query does, which
@@ -118,7 +118,7 @@ docker_engine() {
 		# The device docker0 shows 1500 while no container runs, whatever the engine is configured with.
 		note docker_mtu "$(timeout 10 "$_client" network inspect --format '{{index .Options "com.docker.network.driver.mtu"}}' bridge 2>/dev/null)"
 	fi
-	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
+	[ -z "$docker_declared" ] || note docker_report "$(timeout 20 "$_client" info --format '{{json .}}' 2>/dev/null)"
 	case $_said in true\ *)
 		case $docker_flags in *"$nl--live-restore$nl"* | *"$nl--live-restore="[1tT]*) note docker_live_restore_flag 1 ;; esac
 		# The containers are safe unless the file turns live-restore off for the next daemon.
@@ -131,14 +131,35 @@ docker_engine() {
 	[ -z "$_running" ] || "$_client" inspect --format "{{.Name}} $docker_task_id" $_running 2>/dev/null |
 		sed "s|^/|$n docker_container |"
 }
-# The running daemon's command line, with an argument on each line.
+# The running daemon's command line, with an argument on each line. For a stopped one, the lines that give it flags.
 docker_flags=
+for _name in settings settings.pending mirrors live-restore; do
+	[ -f "$S/docker-$_name" ] || continue
+	read -r _value <"$S/docker-$_name"
+	note "docker_own_$_name" "$_value"
+	[ $_name = live-restore ] || docker_declared=1
+done
 docker_engine
-[ ! -f "$S/docker-live-restore" ] || note docker_own_live_restore 1
-if [ -n "$docker_mirrors" ] || [ -f "$S/docker-mirrors" ] || recorded "created $_config"; then
-	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
-	[ ! -f "$S/docker-mirrors" ] || tell docker_own_mirrors "$(cat "$S/docker-mirrors")"
-	case $docker_flags in *--registry-mirror*) note docker_mirror_flag 1 ;; esac
+# An interrupted restart may have left its temporary live-restore in the file.
+_file=$S/docker-restart
+if [ -f "$_file/sum" ] && sha256sum <"$_config" | cmp -s - "$_file/sum"; then _file=$_file/before; else _file=$_config; fi
+[ ! -e "$_file" ] || tell docker_settings "$(base64 -w 0 <"$_file")"
+for _file in "$S"/docker-*.created; do
+	if [ -e "$_file" ] || recorded "created $_config"; then [ -L "$_config" ] || note docker_created 1; fi
+done
+if [ -z "$docker_flags" ] && [ -n "$docker_repository" ]; then
+	docker_flags=$(grep -hs '^[^#]*--' /etc/default/docker /etc/sysconfig/docker* /lib/systemd/system/docker.service \
+		/etc/systemd/system/docker.service /etc/systemd/system/docker.service.d/*.conf)
+	[ ! -f /var/lib/docker/swarm/state.json ] || note docker_info '- active'
+fi
+for _name in live-restore registry-mirror insecure-registry label debug; do
+	case $docker_flags in *--$_name*) note docker_flag --$_name ;; esac
+done
+if [ -n "$docker_declared" ]; then
+	_value=$(sed -n 's/.*"data-root" *: *"\([^"]*\)".*/\1/p' "$_config" 2>/dev/null)
+	for _file in "${_value:=/var/lib/docker}"/containers/* "$_value"/image/*/imagedb/content/*/* "$_value"/volumes/*/; do
+		if [ -e "$_file" ]; then note docker_data 1 && break; fi
+	done
 fi
 if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 	# each file by itself, because apt reads none if two contradict each other

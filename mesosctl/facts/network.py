@@ -6,7 +6,6 @@ bridge. `facts/network.sh` collects the facts. `variables` supplies that script'
 
 from __future__ import annotations
 
-import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import field
@@ -67,7 +66,7 @@ class LocalNameServer(NamedTuple):
 class NetworkFacts:
     """The addresses and routes of a host.
 
-    `peers`, `daemon_json` and `bridge_flags` are only needed to choose a network for Docker's bridge. They are
+    `peers` and `bridge_flags` are only needed to choose a network for Docker's bridge. They are
     collected on agents whose Docker engine is not running yet. `mesosctl check` also collects part of `peers` on the
     other agents.
     """
@@ -106,8 +105,6 @@ class NetworkFacts:
     inventory's HTTP proxies. If the Docker engine is not running yet, the field also has the host's name servers, and
     the remote ends of the host's open connections.
     """
-    daemon_json: str | None = None
-    """The content of Docker's daemon.json. None if there is no such file, or if the engine is already running."""
     bridge_flags: bool = False
     """Whether dockerd will get a flag that may configure the bridge, such as `--bip`."""
     has_mtu_flag: bool = False
@@ -179,7 +176,6 @@ def _list_resolvable_names(hosts: Iterable[Host]) -> tuple[str, ...]:
 
 def read(answer: PrintedValues) -> NetworkFacts:
     """Parse the output of `facts/network.sh`."""
-    daemon_json = answer.all("daemon_json")
     # There are four words for each connection. The last of them is the peer's address and port.
     connected = dict.fromkeys(peer.rpartition(":")[0] for peer in answer.first("connections").split()[3::4])
 
@@ -192,7 +188,6 @@ def read(answer: PrintedValues) -> NetworkFacts:
         default_route_devices=frozenset(answer.all("default_route")),
         mtu_by_device={device: int(mtu) for device, mtu in answer.pairs("mtu")},
         peers=tuple(dict.fromkeys(filter(None, map(parse_ipv4, [*answer.all("peer"), *connected])))),
-        daemon_json=base64.b64decode(daemon_json[0]).decode(errors="replace") if daemon_json else None,
         bridge_flags=bool(answer.first("bridge_flags")),
         has_mtu_flag=bool(answer.first("mtu_flag")),
         controllers_with_children=tuple(answer.all("controller_with_children")),

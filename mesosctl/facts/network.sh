@@ -68,9 +68,7 @@ if [ -n "$new_bridge" ]; then
 	set -- $(ss -Htn state established 2>/dev/null)
 	set +f
 	note connections "$*"
-	[ ! -f /etc/docker/daemon.json ] || note daemon_json "$(base64 -w 0 </etc/docker/daemon.json)"
-	_flags=$(grep -hsE -e '^[^#]*--(bip|bridge|default-address-pool|config-file|mtu)' /etc/default/docker /etc/sysconfig/docker* \
-		/etc/systemd/system/docker.service /etc/systemd/system/docker.service.d/*)
-	case $_flags in *--bip* | *--bridge* | *--default-address-pool* | *--config-file*) note bridge_flags 1 ;; esac
-	case $_flags in *--mtu*) note mtu_flag 1 ;; esac
+	# docker.sh has read the flags from the engine's files.
+	case $docker_flags in *--bip* | *--bridge* | *--default-address-pool* | *--config-file*) note bridge_flags 1 ;; esac
+	case $docker_flags in *--mtu*) note mtu_flag 1 ;; esac
 fi

@@ -381,6 +381,15 @@ def _to_plain_value(node: nodes.Node) -> Any:
     return None if node.null else node.text
 
 
+def _with_texts(value: Any) -> Any:
+    """Return a value as `_to_plain_value` would read it back, with texts for its numbers and booleans."""
+    if isinstance(value, dict):
+        return {key: _with_texts(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_with_texts(item) for item in value]
+    return format_flow(value) if isinstance(value, int | float) else value
+
+
 def _split_items(value: Any) -> list[str]:
     if isinstance(value, str):
         return value.replace(",", " ").split()
@@ -400,5 +409,5 @@ def _with_change(mapping: Any, path: KeyPath, value: Any) -> Any:
     elif value is _REMOVED:
         del changed[path[0]]
     else:
-        changed[path[0]] = value
+        changed[path[0]] = _with_texts(value)
     return changed or None

@@ -69,7 +69,7 @@ _KEYS_WITHOUT_FIELD = (
 _MISPLACED_KEYS = {
     name: f"a host can have its own `{name}` only in the top-level `hosts` (mesosctl explain docs/inventory.md)"
     for name in _ONLY_IN_HOSTS
-}
+} | {"docker": "a host's own `docker.settings` are called `docker_settings`"}
 ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_SHARED_KEYS.values()), misplaced=_MISPLACED_KEYS)
 HOST_SETTINGS = MapOf(
     Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),

@@ -14,11 +14,11 @@ from pathlib import Path
 from mesosctl.errors import Severity
 from mesosctl.inventory.assemble import assemble_cluster
 from mesosctl.inventory.checks import check_cluster
+from mesosctl.inventory.docker_settings import check_docker_settings
 from mesosctl.inventory.omissions import warn_of_omissions
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, find_key_path, find_ssh_key
 from mesosctl.inventory.spec_lists import normalize_list_keys
-from mesosctl.inventory.unmanaged_files import check_unmanaged_files
 from mesosctl.model import EMPTY_MAPPING, DeclaredCluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
@@ -218,7 +218,7 @@ def _parse_cluster(
 
     cluster = assemble_cluster(values, path, reader, state_dir)
     check_cluster(cluster, reader)
-    check_unmanaged_files(cluster, reader)
+    check_docker_settings(cluster, reader)
     # Add what earlier commands have found out about the hosts, and have saved in the cluster's state folder.
     return learned.apply_learned(cluster, learned.read(ClusterState(cluster.state_dir)))
 

@@ -298,6 +298,11 @@ class DeclaredCluster:
         """Return the OS packages that the inventory lists for a host: the cluster's, and then its own."""
         return tuple(dict.fromkeys((*self.packages, *host.packages)))
 
+    def merge_docker_settings(self, host: Host) -> dict[str, Any]:
+        """Return `docker.settings`, overridden by the host's own."""
+        merged = {**self.docker.settings, **host.docker_settings}
+        return {key: value for key, value in merged.items() if value is not None}
+
     def settings(self, section: type[Settings]) -> Settings:
         """Return the values of a section that is declared outside this package, such as `Ingress`, or its defaults."""
         settings = self.own.get(section)

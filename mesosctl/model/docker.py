@@ -4,14 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import field
+from typing import Any
 
 from mesosctl.settings import formats as form
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
-from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, one_of
+from mesosctl.settings.json_value import JsonValue
+from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, Text, one_of
 from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
+
+DAEMON_SETTINGS = MapOf(
+    Text("a key of Docker's daemon.json, with hyphens as in data-root", r"[a-z][a-z0-9-]*"),
+    JsonValue(text_keys=("log-opts",), kinds={"data-root": form.DIRECTORY, "live-restore": BOOLEAN}),
+    "a mapping with the keys of Docker's daemon.json",
+)
 
 
 @frozen(kw_only=True)
@@ -75,4 +83,10 @@ class DockerSettings:
         BOOLEAN,
         "Leave Docker's `live-restore` on, so that containers survive its restarts. Needs the bundled runtime.",
         example="true",
+    )
+    settings: Mapping[str, Any] = setting(
+        EMPTY_MAPPING,
+        DAEMON_SETTINGS,
+        "Settings for the agents' daemon.json, under Docker's own keys.",
+        example="{data-root: /srv/docker}",
     )

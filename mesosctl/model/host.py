@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field
 from enum import StrEnum
+from typing import Any
 
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
+from mesosctl.model.docker import DAEMON_SETTINGS
 from mesosctl.model.mesos import CONTAINERIZERS
 from mesosctl.model.ssh import SSH, Ssh
 from mesosctl.settings import flags
@@ -142,6 +144,12 @@ class Host:
         CONTAINERIZERS,
         "The containerizers of this host's agent, instead of `mesos.agent.containerizers`.",
         example="[mesos]",
+    )
+    docker_settings: Mapping[str, Any] = setting(
+        EMPTY_MAPPING,
+        DAEMON_SETTINGS,
+        "Settings of this host's Docker, in addition to `docker.settings`. `null` leaves one of those out.",
+        example="{data-root: /srv/docker}",
     )
     disks: tuple[Disk, ...] | None = setting(
         None,

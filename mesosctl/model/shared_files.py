@@ -16,6 +16,7 @@ from mesosctl.settings.kinds import Choice, Wrong
 from mesosctl.support.frozen import frozen
 
 DAEMON_JSON = "/etc/docker/daemon.json"
+DATA_ROOT_DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-data-root.conf"
 LIMITS = "/etc/security/limits.d/mesosctl.conf"
 KNOWN_HOSTS = "/etc/ssh/ssh_known_hosts"
 
@@ -40,8 +41,8 @@ class SharedFile:
 SHARED_FILES = (
     SharedFile(
         paths=(DAEMON_JSON,),
-        content="`live-restore`, `mtu` and `bip` in a file that mesosctl has created; `docker.mirrors` and "
-        "`docker.live_restore: true` in any file",
+        content="`live-restore`, `mtu` and `bip` in a file that mesosctl has created; `docker.settings`, "
+        "`docker.mirrors` and `docker.live_restore: true` in any file",
         loss="A restart of Docker stops all containers. The plan prints the lines to add.",
     ),
     SharedFile(
@@ -49,6 +50,12 @@ SHARED_FILES = (
         content="A script that stops containers at shutdown despite `live-restore`",
         loss="mesosctl removes the `live-restore` that it has added.",
         switch="docker.live_restore: false",
+    ),
+    SharedFile(
+        paths=(DATA_ROOT_DROP_IN,),
+        content="A dependency on the mount of Docker's `data-root`",
+        loss="Docker may start before its disk is mounted.",
+        switch="docker.settings.data-root: null",
     ),
     SharedFile(
         paths=("/etc/docker/certs.d/*/mesosctl.crt",),

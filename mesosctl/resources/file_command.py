@@ -4,7 +4,7 @@ files.
 
 from __future__ import annotations
 
-from mesosctl.resources.types import Command
+from mesosctl.resources.types import Command, File
 from mesosctl.support.frozen import frozen
 
 
@@ -14,3 +14,8 @@ class FileCommand(Command):
 
     It runs like any other command. `mesosctl verify` counts it among the managed files, and shows its name if it fails.
     """
+
+    files: tuple[File, ...] = ()
+    """The files that result, for `mesosctl render`."""
+    diff: str = ""
+    """What a plan shows if the check fails."""

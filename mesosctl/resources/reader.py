@@ -48,9 +48,10 @@ from collections.abc import Callable, Sequence
 from mesosctl.model.purpose import Purpose
 from mesosctl.model.report import Action, Result, Status
 from mesosctl.resources.effects import parse_effects
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import format_block
 from mesosctl.resources.purposes import find_undone_purposes
-from mesosctl.resources.types import Block, File, Link, Resource, Service
+from mesosctl.resources.types import Block, File, Link, Resource, Service, get_restarted_service
 from mesosctl.settings.mask import hide_keys
 
 SECRET_DIFF_TEXT = "content differs; it is secret and not shown"
@@ -191,6 +192,8 @@ class ResultReader:
         resource = self.resources[index]
         actions = self._actions.get(index, frozenset())
         differs = status in (Status.PENDING, Status.CHANGED)
+        if differs and get_restarted_service(resource):
+            actions |= {Action.RESTART}
         result = Result(
             resource=resource.id,
             status=status,
@@ -217,7 +220,7 @@ class ResultReader:
         elif isinstance(resource, Block):
             declared = format_block(resource)
         else:
-            return ""
+            return resource.diff if isinstance(resource, FileCommand) else ""
 
         if Action.PERMISSIONS in actions:
             # Only the mode or the owner differs, so there is no diff.
@@ -259,4 +262,4 @@ def _find_subject(resource: Resource) -> str:
     """Return the value for `Result.subject`: a service's name, a link's target, or "" for any other resource."""
     if isinstance(resource, Service):
         return resource.name
-    return resource.target if isinstance(resource, Link) else ""
+    return resource.target if isinstance(resource, Link) else get_restarted_service(resource)

@@ -401,6 +401,8 @@ class Command(Resource):
     revert: str = ""
     revert_if: str = ""
     """A command that succeeds if there is something for `revert` to undo. If this is empty, `check` is used."""
+    restarts: str = ""
+    """The foreign service that `apply` itself restarts. The hosts then take turns, as for any other restart."""
 
     @property
     def id(self) -> str:
@@ -442,6 +444,13 @@ class Obstacle(AroundRestart):
     """
 
 
-def concerns_foreign_service(resource: Resource) -> bool:
-    """Return whether the resource is a foreign service, or a command that accompanies a foreign service's restart."""
+def get_restarted_service(resource: Resource) -> str:
+    """Return the foreign service that a command restarts by itself, or "" for any other resource."""
+    return resource.restarts if isinstance(resource, Command) else ""
+
+
+def concerns_foreign_service(resource: Resource, *, revert: bool = False) -> bool:
+    """Return whether the resource is a foreign service, or a command that makes or accompanies its restart."""
+    if get_restarted_service(resource):
+        return not revert
     return isinstance(resource, AroundRestart) or (isinstance(resource, Service) and resource.only_if_installed)

@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 
+from mesosctl.model.shared_files import DAEMON_JSON
 from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.resources.types import FileReverted
 from tests.helpers.tiers.needs import HOSTS
@@ -21,13 +22,14 @@ from tests.integration.site_edits.chroot_host import (
     find_pattern,
     list_shared_paths,
 )
+from tests.integration.site_edits.docker_host import DockerHost
 
 pytestmark = pytest.mark.needs(HOSTS, "git")
 
 COMMANDS = ("bootstrap", "proxy set", "proxy unset", "reset")
 SEEDS = range(100 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else len(SYSTEMS))
-WITHOUT_SETTINGS = (".crt", "/mesosctl-shutdown.sh")
-"""Certificates and a program. Only their folders are shared."""
+WITHOUT_SETTINGS = (".crt", "/mesosctl-shutdown.sh", "/mesosctl-data-root.conf")
+"""Certificates, a program and a dependency. Only their folders are shared."""
 
 
 def list_edited_paths(host):
@@ -74,6 +76,76 @@ def test_the_settings_of_the_site_survive(tmp_path, seed):
     assert list(find_faults(tmp_path, seed)) == []
 
 
+def choose_docker_settings(random):
+    """Return some of two keys that Docker reloads, and two that need a restart."""
+    number = random.randrange(1, 1000)
+    values = {
+        "labels": [f"n={number}"],
+        "shutdown-timeout": number,
+        "dns": [f"d{number}"],
+        "log-opts": {"tag": f"t{number}"},
+    }
+    return {key: value for key, value in values.items() if random.random() < 0.5}
+
+
+def disturb_docker(host, random):
+    """Make runs that must leave no trace: with an unmanaged file, with a rejected one, and interrupted ones."""
+    before = host.read_settings()
+    host.is_docker_unmanaged = True
+    host.run(random.choice(["bootstrap", "reset"]))
+    host.is_docker_unmanaged = False
+
+    mistake = random.choice([{"misspelled": 1}, {"labels": ["misspelled"]}])
+    host.docker_settings = choose_docker_settings(random) | mistake
+    [failure] = host.apply(host.plan("bootstrap"))
+    assert "is as it was" in failure.message
+    assert (host.read_settings(), host.locate("/run/loaded").exists()) == (before, True)
+
+    for _ in range(random.randrange(3)):
+        host.docker_settings = choose_docker_settings(random) | random.choice([{}, mistake])
+        host.interrupt_bootstrap(steps=random.randrange(10))
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_docker_runs_with_the_settings_of_the_inventory_on_top_of_the_sites(tmp_path, seed):
+    random, host, of_site = Random(seed), DockerHost(tmp_path), {}
+    for _ in range(2):
+        if random.random() < 0.6:
+            edits = {
+                key: value for key, value in choose_docker_settings(random).items() if key not in host.docker_settings
+            }
+            host.set_by_hand(edits)
+            of_site |= edits
+        disturb_docker(host, random)
+
+        if "misspelled" in str(host.docker_settings) or random.random() < 0.5:
+            host.docker_settings = choose_docker_settings(random)
+        host.version += 1
+        host.run("bootstrap")
+
+        expected = of_site | host.docker_settings | {"registry-mirrors": [f"https://mirror{host.version}.invalid"]}
+        assert host.read_settings() | {"live-restore": None} == expected | {"live-restore": None}
+        assert expected.items() <= host.read_settings("/run/loaded").items()
+        assert all(host.read_settings("/run/started").get(key) == expected.get(key) for key in ("dns", "log-opts"))
+        assert not host.locate("/run/containers-stopped").exists()
+        assert host.apply(host.plan("bootstrap"), PLAN) == []
+
+    host.run("reset")
+    assert host.read_settings() == of_site
+    assert [file.name for file in host.locate("/var/lib/mesosctl").glob("docker-*") if file.is_file()] == []
+
+
+def test_daemon_json_loses_an_older_proxy_and_gets_settings_in_one_run(tmp_path):
+    host, text = DockerHost(tmp_path), '{"proxies":{"http-proxy":"http://old.invalid:8080"}}'
+    host.write(DAEMON_JSON, text)
+    host.docker_settings = {"debug": True}
+
+    host.run("bootstrap")
+    assert host.read_settings().items() >= {"proxies": {"http-proxy": ""}, "debug": True}.items()
+    host.run("reset")
+    assert host.locate(DAEMON_JSON).read_text() == text
+
+
 def test_the_sequences_edit_every_shared_file(tmp_path):
     edited = {find_pattern(path) for name in SYSTEMS for path in list_edited_paths(ChrootHost(tmp_path / name, name))}
     assert edited == {pattern for pattern in PATTERNS if not pattern.endswith(WITHOUT_SETTINGS)}
@@ -86,8 +158,8 @@ def test_added_settings_are_no_reason_to_change_or_restart_anything(tmp_path):
     host.run("bootstrap")
 
     for path in paths:
-        # A proxy of the site's for Maven is deactivated, and daemon.json gets our layout.
-        if not path.endswith((".xml", ".json")):
+        # A proxy of the site's for Maven is deactivated.
+        if not path.endswith(".xml"):
             administrator.add_setting(path)
     assert host.apply(host.plan("bootstrap"), PLAN) == []
 

@@ -13,11 +13,10 @@ from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import list_some
-from mesosctl.tasks.docker import bridge, daemon_json, first_start, mtu
+from mesosctl.tasks.docker import bridge, daemon_json, daemon_state, mtu
 from mesosctl.tasks.network.addresses import is_address_missing
 from mesosctl.tasks.safety_checks.network import (
     MISSING_ADDRESS_ADVICE,
-    OTHER_NETWORK_ADVICE,
     binds_address,
     explain_wrong_address,
     suggest_address_settings,
@@ -52,20 +51,18 @@ def check_docker_network(view: HostView) -> Problem:
     if not view.host.has(Role.AGENT) or view.cluster.docker.source == "none":
         return view.ok("docker-network", "not managed")
 
-    hidden = bridge.find_hidden_addresses(view.cluster, view.facts)
+    hidden = bridge.find_hidden_addresses(view.cluster, view.host, view.facts)
     if not hidden:
         return view.ok("docker-network", "hides no address that the host needs")
 
     clashes = "; ".join(f"{network} contains {list_some(names, 'addresses')}" for network, names in hidden.items())
-    if replacement := bridge.choose_bridge_network(view.cluster, view.facts):
+    if replacement := bridge.choose_bridge_network(view.cluster, view.host, view.facts):
         return view.ok("docker-network", f"Docker's default {clashes}; bootstrap will give the bridge {replacement}")
     return view.error(
         "docker-network",
         f"Docker's network {clashes}, which the host cannot reach while Docker runs",
-        suggest_bridge_setting(view.cluster, view.facts)
-        or f"{OTHER_NETWORK_ADVICE}, drain the host, stop its other containers, and restart Docker; "
-        "or remove that network if it "
-        "is not the default bridge",
+        f"{suggest_bridge_setting(view.cluster, view.host, view.facts)}{_advise_restart(view)}; "
+        "or remove that network if it is not the default bridge",
     )
 
 
@@ -78,29 +75,35 @@ def check_docker_mtu(view: HostView) -> Problem:
     uplink = mtu.find_narrow_uplink(cluster, facts)
     if uplink is None:
         return view.ok("docker-mtu", f"no uplink has an MTU below {mtu.DOCKER_DEFAULT_MTU}")
-    if first_start.find_uplink_for_new_engine(cluster, facts) and first_start.can_set_mtu(cluster, facts):
+    if mtu.find_uplink_for_new_engine(cluster, view.host, facts) and mtu.can_set_mtu(cluster, facts):
         return view.ok("docker-mtu", f"bootstrap will give Docker the MTU of {uplink.device}, {uplink.mtu}")
 
-    engine_mtu = _find_engine_mtu(facts)
+    engine_mtu = _find_engine_mtu(facts, cluster.merge_docker_settings(view.host))
     if engine_mtu is None:
         return view.ok("docker-mtu", "not compared: Docker does not report its MTU")
     if engine_mtu <= uplink.mtu:
         return view.ok("docker-mtu", f"containers use {engine_mtu}, and {uplink.device} has {uplink.mtu}")
 
-    fix = f"set {uplink.setting} in {facts.docker_engine.config}"
-    if facts.docker_engine.running:
-        fix += "; then drain the host, stop its other containers, and restart Docker"
+    fix = daemon_json.advise_setting(cluster, "mtu", uplink.mtu) + _advise_restart(view)
     what = f"containers use an MTU of {engine_mtu}, but {uplink.device} has {uplink.mtu}, so their downloads may hang"
     return view.warning("docker-mtu", what, fix)
 
 
-def _find_engine_mtu(facts: Facts) -> int | None:
+def _advise_restart(view: HostView) -> str:
+    """Return the steps with which a running engine gets a new setting of its bridge."""
+    if not view.facts.docker_engine.running:
+        return ""
+    if daemon_json.is_unmanaged(view.cluster):
+        return "; then drain the host, stop its other containers, and restart Docker"
+    return "; then drain the host, stop its other containers, and run `mesosctl bootstrap`"
+
+
+def _find_engine_mtu(facts: Facts, declared: daemon_json.Settings) -> int | None:
     """Return the MTU that Docker gives to containers now, or will give them when it starts. None means unknown."""
     if facts.docker_engine.running:
         return facts.docker_engine.bridge_mtu
 
-    text = facts.network.daemon_json
-    if facts.network.has_mtu_flag or daemon_json.find_syntax_error(text):
+    if facts.network.has_mtu_flag or daemon_json.find_syntax_error(facts.docker_engine.settings):
         return None
-    configured = daemon_json.parse(text).get("mtu") or mtu.DOCKER_DEFAULT_MTU
+    configured = daemon_state.predict_settings(facts.docker_engine, declared).get("mtu") or mtu.DOCKER_DEFAULT_MTU
     return configured if isinstance(configured, int) else None

@@ -63,7 +63,10 @@ def _describe_restart(restart: EngineRestart, apps: Sequence[str]) -> str:
 def _suggest_fix(host: str, engine: DockerFacts, restart: EngineRestart) -> str:
     steps = [f"`mesosctl exec --limit {host} 'journalctl -n 50 -u {engine.service}'` shows the restart"]
     if not engine.live_restore:
-        steps.append(f'containers survive the next restart if the owner of {engine.config} adds "live-restore": true')
+        steps.append(
+            'containers survive the next restart with "live-restore": true in `docker.settings`, '
+            f"or from the tool that manages {engine.config}"
+        )
     if restart.stopped_containers:
         steps.append("start the other containers with `docker start`")
     return "; ".join(steps)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Block, File, Resource, SettingLine
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import COMPONENT_NAMES, resources_of_component
@@ -35,7 +36,7 @@ def render_all_hosts(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]
     cache: dict[tuple[str, frozenset[Role]], list[Rendered]] = {}
 
     def render_cached(name: str, host: Host) -> list[Rendered]:
-        if name in HOST_SPECIFIC_COMPONENTS:
+        if name in HOST_SPECIFIC_COMPONENTS or (name == "docker" and host.docker_settings):
             return render_component(name, cluster, host, facts)
         key = (name, host.roles)
         if key not in cache:
@@ -49,7 +50,9 @@ def render_all_hosts(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]
 
 def render_component(name: str, cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
     """Return the files that one component writes on a host. Empty files are left out."""
-    resources = resources_of_component(name, cluster, host, facts)
+    resources: list[Resource] = []
+    for resource in resources_of_component(name, cluster, host, facts):
+        resources += resource.files if isinstance(resource, FileCommand) else [resource]
     return [file for file in map(_render_resource, resources) if file and file.content]
 
 

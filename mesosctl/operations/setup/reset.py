@@ -45,7 +45,7 @@ from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.docker import containers, first_start
+from mesosctl.tasks.docker import containers
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.packages import extra
 from mesosctl.tasks.packages.tools import KEPT_ON_RESET
@@ -400,7 +400,6 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
 
     resources.append(ServiceRemoved(name="docker", manager=facts.init))
-    resources += first_start.list_leftovers(cluster, facts)
     resources += selinux.leftovers(cluster, host, facts)
     resources += [
         Directory(path=path, entries=folder.entries)

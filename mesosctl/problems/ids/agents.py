@@ -67,8 +67,7 @@ IDS = (
         meaning="Docker's bridge network would contain an address that the host needs, such as that of another host, "
         "the proxy or a DNS server. The host could no longer reach that address. mesosctl normally picks a free "
         "network, but cannot if you have set `bip`, if another tool manages `daemon.json`, or if no network is free.",
-        advice='Set `bip` in `/etc/docker/daemon.json` on the host to an unused network, for example `"bip": '
-        '"10.213.0.1/16"`.',
+        advice="Set `bip` in `docker.settings` to an unused network, for example `bip: 10.213.0.1/16`.",
         aliases=("docker-network",),
     ),
     declare(
@@ -94,6 +93,28 @@ IDS = (
         meaning="A disk's `size` in the inventory is larger than its file system, so the agent would promise apps "
         "space that does not exist.",
         advice="Lower `size`, or mount the intended file system at that path.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "docker-containers",
+        meaning="A change of [`docker.settings`](shared-files.md#dockers-daemonjson) would stop the host's containers, "
+        "or cannot take effect while they run.",
+        advice="Run `mesosctl drain HOST`, and stop the containers that are not tasks. Then run `mesosctl bootstrap "
+        "--limit HOST` and `mesosctl undrain HOST`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "docker-data",
+        meaning="With another `data-root` or image store, Docker would no longer find its containers, images and "
+        "volumes. Removing such a key from `docker.settings` has the same effect.",
+        advice="Drain the host, stop Docker, and move its data to the new `data-root`. To start with an empty engine "
+        "instead, pass `--accept docker-data`. The old data then stays on the disk.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "docker-settings",
+        meaning="`docker.settings` cannot be applied, because `daemon.json` is invalid or Docker does not respond.",
+        advice="Repair the file, or see `journalctl -u docker` on the host.",
     ),
     declare(
         IdKind.REFUSAL,
@@ -157,8 +178,7 @@ IDS = (
         "warning, unless an app counts as failing because of it.",
         advice="Marathon replaces its own tasks; start any other containers with `docker start`. To let containers "
         '[survive the next restart](failures.md#docker-restarts-or-stops), add `"live-restore": true` to '
-        "`daemon.json`, with the tool that "
-        "manages that file.",
+        "`docker.settings`, or with the tool that manages `daemon.json`.",
     ),
     declare(
         IdKind.CAUSE,

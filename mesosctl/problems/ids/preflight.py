@@ -176,8 +176,8 @@ IDS = (
         meaning="Docker's networks on an agent do not contain the address of another host or of the proxy.",
         consequence="The agent would send traffic for that address to Docker's bridge, where it gets lost.",
         advice="`mesosctl bootstrap` chooses a free network for a new Docker engine. For an existing one, set `bip` "
-        "in `/etc/docker/daemon.json` to an unused network, run `mesosctl drain HOST`, restart Docker, and run "
-        "`mesosctl undrain HOST`.",
+        "in `docker.settings` to an unused network. Then run `mesosctl drain HOST`, `mesosctl bootstrap --limit HOST` "
+        "and `mesosctl undrain HOST`.",
     ),
     declare(
         IdKind.PREFLIGHT,
@@ -187,8 +187,8 @@ IDS = (
         "does not exceed that of the host's network.",
         consequence="Larger packets may be dropped silently. Small requests from containers then work, but downloads "
         "hang.",
-        advice="Add the setting that the message shows to Docker's `daemon.json`. Then run `mesosctl drain HOST`, "
-        "restart Docker, and run `mesosctl undrain HOST`.",
+        advice="Add the setting that the message shows to `docker.settings`. Then run `mesosctl drain HOST`, "
+        "`mesosctl bootstrap --limit HOST` and `mesosctl undrain HOST`.",
     ),
     declare(
         IdKind.PREFLIGHT,

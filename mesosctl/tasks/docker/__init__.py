@@ -4,6 +4,9 @@ Begin with `repository`, which decides where the packages come from, and `engine
 `restart` restarts a running engine, and `live_restore` lets containers survive any restart. Docker's proxy settings are
 in `tasks/proxy`.
 
+For daemon.json, `daemon_state` reads what is mesosctl's, `daemon_change` computes the new content, the table in
+`daemon_keys` says what each key needs, and `daemon_writer` applies the result.
+
 In the install guide (docs/install-guide.md), this package covers the chapter "Add docker.repo for yum", and provides
 the engine that the chapter "Slave on Docker" needs.
 """

@@ -6,8 +6,8 @@ for which the host has a route. Newer versions avoid only directly connected net
 host off from anything in 172.17.0.0/16 that lies behind the default gateway.
 
 Before Docker starts, this module predicts its choice from the `Facts`. That choice may hide a "needed address": another
-host of the cluster, a proxy or a name server. If so, the module chooses a different network, which `first_start` sets
-as `bip` (bridge IP) in daemon.json.
+host of the cluster, a proxy or a name server. If so, the module chooses a different network, which becomes
+the `bip` (bridge IP) in daemon.json.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from typing import Any
 
 from mesosctl.facts import Facts
 from mesosctl.facts.network import IpRoute, parse_ipv4
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.tasks.docker import daemon_json
+from mesosctl.tasks.docker import daemon_state
 
 POOLS = (
     *(IPv4Network(f"172.{number}.0.0/16") for number in range(17, 32)),
@@ -34,13 +34,13 @@ BRIDGE_SETTINGS = ("bip", "bridge", "fixed-cidr", "default-address-pools")
 """If daemon.json has any of these settings, the operator has chosen the bridge's network."""
 
 
-def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
+def choose_bridge_network(cluster: Cluster, host: Host, facts: Facts) -> IPv4Network | None:
     """Return the network that mesosctl sets in place of Docker's own choice.
 
     Return None if `suggest_bridge_network` has no suggestion, or if daemon.json has another owner.
     """
-    network = suggest_bridge_network(cluster, facts)
-    return network if network and daemon_json.is_free_for_defaults(cluster, facts, facts.network.daemon_json) else None
+    network = suggest_bridge_network(cluster, host, facts)
+    return network if network and daemon_state.is_free_for_defaults(cluster, facts.docker_engine) else None
 
 
 def format_bip(network: IPv4Network) -> str:
@@ -48,16 +48,16 @@ def format_bip(network: IPv4Network) -> str:
     return f"{network[1]}/{network.prefixlen}"
 
 
-def suggest_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
+def suggest_bridge_network(cluster: Cluster, host: Host, facts: Facts) -> IPv4Network | None:
     """Return a network that the bridge should get in place of Docker's own choice.
 
     Return None if Docker's choice is harmless, or if no network is free. Also return None if the engine already runs,
     the operator has chosen the network, or the settings cannot be read.
     """
-    settings = _read_settings(facts)
+    settings = _read_settings(cluster, host, facts)
     if facts.docker_engine.running or settings is None or any(key in settings for key in BRIDGE_SETTINGS):
         return None
-    if not find_hidden_addresses(cluster, facts):
+    if not find_hidden_addresses(cluster, host, facts):
         return None
 
     needed_addresses = _collect_needed_addresses(cluster, facts)
@@ -67,7 +67,7 @@ def suggest_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None
     return unrouted_pool or _find_free_pool(harmless_pools, _list_direct_routes(facts))
 
 
-def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
+def find_hidden_addresses(cluster: Cluster, host: Host, facts: Facts) -> dict[IPv4Network, list[str]]:
     """Map the network of each Docker bridge to descriptions of the needed addresses that it hides.
 
     If the engine is not running, predict which network Docker would choose by itself when it starts.
@@ -75,7 +75,7 @@ def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, l
     needed_addresses = _collect_needed_addresses(cluster, facts)
     routes = _list_host_routes(facts)
     hidden_by: dict[IPv4Network, list[str]] = {}
-    for network in _find_bridge_networks(facts):
+    for network in _find_bridge_networks(cluster, host, facts):
         # A more specific route takes precedence over the bridge's route, so the addresses in that route stay reachable.
         narrower = [route.network for route in routes if route.network.prefixlen > network.prefixlen]
         for address, name in needed_addresses.items():
@@ -84,12 +84,12 @@ def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, l
     return hidden_by
 
 
-def _find_bridge_networks(facts: Facts) -> list[IPv4Network]:
+def _find_bridge_networks(cluster: Cluster, host: Host, facts: Facts) -> list[IPv4Network]:
     """Return the networks of Docker's bridges. If the engine is not running, return the networks that it may choose."""
     if facts.docker_engine.running:
         return [route.network for route in facts.network.routes if BRIDGE_DEVICE.fullmatch(route.device)]
 
-    settings = _read_settings(facts)
+    settings = _read_settings(cluster, host, facts)
     # Without any address in the facts, nothing is known about the host's network.
     if settings is None or not facts.network.addresses:
         return []
@@ -141,14 +141,14 @@ def _collect_inventory_addresses(cluster: Cluster) -> Mapping[IPv4Address, str]:
     return {address: f"{name} ({address})" for name, text in servers if (address := parse_ipv4(text))}
 
 
-def _read_settings(facts: Facts) -> dict[str, Any] | None:
-    """Return the settings in daemon.json, or None if they cannot be relied on.
+def _read_settings(cluster: Cluster, host: Host, facts: Facts) -> dict[str, Any] | None:
+    """Return the settings that daemon.json will have, or None if they cannot be relied on.
 
     They cannot be relied on if the file is not valid, or if flags on the engine's command line may configure the
-    bridge. `facts.network.daemon_json` has the file's text only while the engine is not running.
+    bridge.
     """
     try:
-        settings = daemon_json.parse(facts.network.daemon_json)
+        settings = daemon_state.predict_settings(facts.docker_engine, cluster.merge_docker_settings(host))
     except ValueError:
         return None
     return None if facts.network.bridge_flags else settings

@@ -1,26 +1,20 @@
-"""Parses the text of daemon.json, the configuration file of the Docker engine.
-
-The file usually has another owner, such as Puppet, which restarts Docker when it repairs the file. So mesosctl writes
-its defaults only into a file that it has created itself.
-
-The other modules of this package parse the file in order to change single settings, and to find out
-whether Docker could start again with it.
-"""
+"""Parses and edits the text of daemon.json, the configuration file of the Docker engine."""
 
 from __future__ import annotations
 
 import json
+import re
 from typing import Any
 
-from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.shared_files import DAEMON_JSON
 
-OWN_KEYS = ("bip", "live-restore", "mtu", "registry-mirrors")
-"""The settings that mesosctl writes. Any other setting shows that somebody else has taken the file over."""
+Settings = dict[str, Any]
+
+_MEMBER_HEAD = re.compile(r'(?:\s*,)?(?P<head>(?P<space>\s*)(?P<key>"(?:[^"\\]|\\.)*")\s*:\s*)')
 
 
-def parse(text: str | None) -> dict[str, Any]:
+def parse(text: str | None) -> Settings:
     """Return the settings in the file's text, or an empty dict if the file is missing (None) or blank.
 
     Raises ValueError if the text is not a JSON object.
@@ -28,7 +22,7 @@ def parse(text: str | None) -> dict[str, Any]:
     settings = json.loads((text or "").removeprefix("\ufeff").strip() or "{}")
     if not isinstance(settings, dict):
         raise ValueError("it contains no JSON object")
-    return settings
+    return {key: value for key, value in settings.items() if value is not None}
 
 
 def find_syntax_error(text: str | None) -> str:
@@ -40,16 +34,35 @@ def find_syntax_error(text: str | None) -> str:
     return ""
 
 
+def edit(text: str | None, settings: Settings) -> str | None:
+    """Return the text with exactly these settings. Those that do not change keep their position and layout."""
+    present = parse(text)
+    if present == settings:
+        return text
+    if not text or "{" not in text:
+        text = "{\n}\n"
+
+    start = end = text.index("{") + 1
+    members, space = {}, "\n  "
+    while match := _MEMBER_HEAD.match(text, end):
+        key, space = json.loads(match["key"]), match["space"]
+        value, end = json.JSONDecoder().raw_decode(text, match.end())
+        if value == settings.get(key):
+            members[key] = text[match.start("head") : end]
+        elif key in settings:
+            members[key] = match["head"] + json.dumps(settings[key])
+
+    for key, value in settings.items():
+        members.setdefault(key, f"{space or ' '}{json.dumps(key)}: {json.dumps(value)}")
+    return text[:start] + ",".join(members.values()) + text[end:]
+
+
 def is_unmanaged(cluster: Cluster) -> bool:
     """Return whether the inventory leaves the file to another program."""
     return DAEMON_JSON in cluster.unmanaged_files
 
 
-def is_free_for_defaults(cluster: Cluster, facts: Facts, text: str | None) -> bool:
-    """Return whether mesosctl may write a setting that the inventory does not state. `text` is the file's content.
-
-    It may if there is no file yet, or if mesosctl has written the file and nobody else has added a setting.
-    """
-    if is_unmanaged(cluster) or find_syntax_error(text):
-        return False
-    return text is None or (DAEMON_JSON in facts.ownership.paths and parse(text).keys() <= set(OWN_KEYS))
+def advise_setting(cluster: Cluster, key: str, value: object) -> str:
+    """Return how the operator gives Docker a setting. The quoted line is valid in both YAML and JSON."""
+    place = f"{DAEMON_JSON}, with the tool that manages it" if is_unmanaged(cluster) else "`docker.settings`"
+    return f'add "{key}": {json.dumps(value)} to {place}'

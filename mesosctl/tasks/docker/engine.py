@@ -13,9 +13,11 @@ import re
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Command, Packages, Resource, Service
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
-from mesosctl.tasks.docker import first_start, live_restore, registries
+from mesosctl.tasks.docker import daemon_change, daemon_json, daemon_writer, live_restore, mtu, registries
+from mesosctl.tasks.docker.daemon_keys import LIVE_RESTORE
 from mesosctl.tasks.docker.repository import choose_engine_source, find_engine_origin, get_distribution_package
 from mesosctl.templates.filters import sh
 
@@ -28,24 +30,34 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     A host that is not an agent gets no engine. Its resources only remove any setup of Docker's `live-restore` that
     mesosctl made earlier.
     """
-    engine_resources = _build_agent_resources(cluster, host, facts) if host.has(Role.AGENT) else []
-    return [*engine_resources, *live_restore.resources(cluster, host, facts)]
+    desired: list[Resource] = []
+    for_reset: list[Resource] = []
+    awaits_settings = False
+    if not (daemon_json.is_unmanaged(cluster) or daemon_change.find_file_error(cluster, facts.docker_engine)):
+        change = daemon_change.plan_change(cluster, host, facts)
+        desired = daemon_writer.build_change_resources(cluster, host, facts, change)
+        for_reset = daemon_writer.build_reset_resources(cluster, facts)
+        awaits_settings = any(key != LIVE_RESTORE for key in change.needs)
+    elif host.has(Role.AGENT) and cluster.merge_docker_settings(host):
+        # A safety check refuses to change an invalid file, but `verify` must still report it.
+        desired = [FileCommand(name=f"settings in {facts.docker_engine.config}", check="false", apply="false")]
+
+    if host.has(Role.AGENT):
+        desired += _build_agent_resources(cluster, host, facts, awaits_settings=awaits_settings)
+    return [*desired, *live_restore.resources(cluster, host, facts), *for_reset]
 
 
-def _build_agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the engine's settings, packages and service for an agent.
+def _build_agent_resources(cluster: Cluster, host: Host, facts: Facts, *, awaits_settings: bool) -> list[Resource]:
+    """Return the engine's certificates, packages and service for an agent.
 
     With `docker.source: none` in the inventory, mesosctl does not manage the engine. The result then has only the
-    registry mirrors and the certificates of registries.
+    certificates of registries.
     """
-    registry_resources = [
-        *registries.build_mirror_resources(cluster, host, facts),
-        *registries.build_ca_resources(cluster, facts),
-    ]
+    desired = registries.build_ca_resources(cluster, facts)
     if choose_engine_source(cluster, facts) == "none":
-        return registry_resources
+        return desired
 
-    desired: list[Resource] = [*first_start.resources(cluster, facts), *registry_resources]
+    desired += mtu.build_notes(cluster, host, facts)
     if note := describe_existing_engine(cluster, facts):
         # This command changes nothing. It only shows the note to the operator.
         desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {note}')}", apply=":"))
@@ -55,13 +67,13 @@ def _build_agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[R
         # To save time, mesosctl installs all packages with `may_go_early` in one batch, before any other resource. But
         # installing Docker's package also starts the engine. So the package may go early only if it comes from the
         # distribution, and no settings have to be written first.
-        may_go_early = find_engine_origin(cluster, facts) == "os" and not desired
+        may_go_early = find_engine_origin(cluster, facts) == "os" and not (desired or awaits_settings)
         proxy = list_package_manager_variables(cluster)
         desired.append(
             Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)
         )
 
-    # The service is never restarted here. Only a changed proxy needs a restart, and `tasks/proxy` takes care of that.
+    # The service is never restarted here. `daemon_writer` and `tasks/proxy` do that for their own changes.
     # `ready` is a command that tests whether the engine responds. That test is not needed if the engine has just
     # reported its version in the facts.
     engine = facts.docker_engine

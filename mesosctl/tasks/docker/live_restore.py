@@ -1,4 +1,4 @@
-"""Turns Docker's `live-restore` on permanently, so that containers survive any restart of the engine.
+"""Decides whether Docker gets `live-restore` permanently, so that containers survive any restart of the engine.
 
 A running daemon can reload this setting, so turning it on stops no container. The setting is in daemon.json, which
 belongs to the operator, so mesosctl never overrides a value that the operator has set. When mesosctl adds the setting
@@ -11,31 +11,25 @@ each time restart Docker without live-restore. A note then tells the operator wh
 
 With live-restore, Docker does not stop its containers when the host shuts down, so the containers would be killed
 abruptly. A systemd drop-in therefore turns the setting off again at shutdown.
-
-A new host has no engine yet when the facts are gathered. So the decisions are made later, on the host, by these
-functions of `live_restore.sh`:
-
-    is_settled_for_good   tests whether nothing is left to do
-    turn_on_for_good      adds the setting, and has the daemon reload it
-    remove_own_setting    removes the setting, if mesosctl has added it
 """
 
 from __future__ import annotations
 
-import re
+from dataclasses import replace
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic
-from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.program import STATE_DIR, read_compact_script
+from mesosctl.model.purpose import UNMENTIONED, Purpose, Topic
+from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.common.notes import make_note
-from mesosctl.tasks.docker import daemon_json, restart
+from mesosctl.tasks.docker import daemon_json
+from mesosctl.tasks.docker.daemon_keys import LIVE_RESTORE
+from mesosctl.tasks.docker.daemon_state import DaemonState, is_free_for_defaults, read_state
 from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
@@ -45,18 +39,10 @@ MARKER_FILE = f"{STATE_DIR}/docker-live-restore"
 DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-shutdown.conf"
 SHUTDOWN_SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 
-_TURN_OFF = "turn off Docker's live-restore"
-_PURPOSE = Purpose(
-    Topic.SYSTEM,
-    "keep containers running while Docker restarts (live-restore)",
-    _TURN_OFF,
-    brief=Brief("set up", "Docker's live-restore"),
-)
-# The shutdown files are written even if the host then finds that live-restore must stay off, so they do not promise it.
+# The shutdown files are written even if live-restore must stay off, so they do not promise it.
 _SHUTDOWN_PURPOSE = Purpose(
     Topic.SYSTEM, "let Docker stop its containers at shutdown", "remove Docker's shutdown script", brief=UNMENTIONED
 )
-_REMOVAL_PURPOSE = Purpose(Topic.SYSTEM, _TURN_OFF, _TURN_OFF)
 
 
 class DropInValues(NamedTuple):
@@ -77,46 +63,75 @@ class ShutdownScriptValues(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that turn live-restore on, or that remove mesosctl's setup if the host should not have it.
-
-    These resources must be applied after the engine has started. They must also come after the command that sets the
-    registry mirrors (see `registries.py`). That command expects daemon.json to be unchanged since the facts were
-    gathered.
-    """
-    engine = facts.docker_engine
+    """Return the shutdown files or their removal, and a note if the host should have live-restore but cannot."""
     if daemon_json.is_unmanaged(cluster):
         return with_purpose(_SHUTDOWN_PURPOSE, _build_resources_for_unmanaged_file(cluster, host, facts))
-    if not _is_wanted(cluster, host, facts):
-        return with_purpose(_REMOVAL_PURPOSE, _build_removal_resources(facts))
+
+    declared = cluster.merge_docker_settings(host).get(LIVE_RESTORE) if host.has(Role.AGENT) else None
+    if not (declared or _is_wanted(cluster, host, facts)):
+        return with_purpose(_SHUTDOWN_PURPOSE, _build_shutdown_removal(facts))
+
+    engine = facts.docker_engine
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
-        note = f"note: live-restore stays as it is, because {engine.config} is not valid: {syntax_error}"
-        return [Command(name=_describe_setting(engine), check=f"echo {sh(note)}", apply=":")]
+        note = f"live-restore stays as it is, because {engine.config} is not valid: {syntax_error}"
+        return [make_note(_describe_setting(engine), note)]
 
-    is_default = "docker.live_restore" in cluster.origins.edition
-    preamble = f"is_default={'1' if is_default else ''} own_keys={sh('|'.join(daemon_json.OWN_KEYS))}\n"
-    if engine.live_restore:
-        preamble += "was_in_effect=1\n"
-    preamble += _build_preamble(engine)
-    setting = FileCommand(
-        name=_describe_setting(engine),
-        check=f"{preamble}is_settled_for_good",
-        apply=f"{preamble}turn_on_for_good",
-        revert=f"{preamble}remove_own_setting",
-        revert_if=f"[ -e {MARKER_FILE} ]",
-        purpose=_PURPOSE,
-    )
-    return [*with_purpose(_SHUTDOWN_PURPOSE, _build_shutdown_resources(facts)), setting]
+    desired = with_purpose(_SHUTDOWN_PURPOSE, _build_shutdown_resources(facts))
+    state = read_state(engine)
+    is_automatic = declared is None and LIVE_RESTORE not in state.declared
+    if is_automatic and _advise_owner(engine) and (obstacle := _find_obstacle(cluster, facts, state)):
+        note = f"a restart of Docker by hand ends its containers; live-restore stays off, because {obstacle}"
+        desired.append(make_note("Docker's live-restore", note))
+    return desired
 
 
-def strip_own_setting(engine: DockerFacts, text: str) -> str:
-    """Return the text of daemon.json without the live-restore key that mesosctl has added.
+def update_setting(cluster: Cluster, host: Host, facts: Facts, state: DaemonState) -> DaemonState:
+    """Return the state with or without mesosctl's live-restore. `state` must not include `docker.settings`."""
+    if not _is_wanted(cluster, host, facts) or state.live_restore == "declared" or _is_set_by_site(state):
+        state = remove_setting(state)
+    if _is_wanted(cluster, host, facts) and not _find_obstacle(cluster, facts, state):
+        return replace(state, settings=state.settings | {LIVE_RESTORE: True}, live_restore="on")
 
-    This predicts the result of the shell function `remove_own_setting`.
-    """
-    if not engine.has_own_live_restore or daemon_json.parse(text).get("live-restore") is not True:
-        return text
-    setting = r'\s*"live-restore"\s*:\s*true'
-    return re.sub(rf"{setting}\s*,|,?{setting}", "", text)
+    # The shutdown script acts only if there is a record.
+    if cluster.merge_docker_settings(host).get(LIVE_RESTORE) and not state.live_restore:
+        return replace(state, live_restore="declared")
+    return state
+
+
+def remove_setting(state: DaemonState) -> DaemonState:
+    """Return the state without the live-restore that mesosctl has added."""
+    settings = dict(state.settings)
+    if not _is_set_by_site(state):
+        settings.pop(LIVE_RESTORE, None)
+    return replace(state, settings=settings, live_restore="")
+
+
+def _is_set_by_site(state: DaemonState) -> bool:
+    if state.live_restore == "on":
+        return state.settings.get(LIVE_RESTORE) is False
+    # Releases up to 0.8 leave these words in the record if they are interrupted.
+    return LIVE_RESTORE in state.settings and state.live_restore not in ("joining", "leaving")
+
+
+def _find_obstacle(cluster: Cluster, facts: Facts, state: DaemonState) -> str:
+    """Return why mesosctl must not add live-restore, or "" if it may."""
+    engine = facts.docker_engine
+    if facts.init != "systemd":
+        return "without systemd, containers would not be stopped at shutdown"
+    if _is_set_by_site(state):
+        return f"{engine.config} sets it"
+    if "--live-restore" in engine.flags:
+        return "Docker's command line sets it"
+    if engine.swarm:
+        return "the engine is part of a swarm"
+
+    if "docker.live_restore" in cluster.origins.edition:
+        advice = 'You can add "live-restore": true to `docker.settings`, or with the tool that manages that file'
+        if state.live_restore == "on" and LIVE_RESTORE not in state.settings:
+            return f"somebody has removed it from {engine.config}. {advice}"
+        if not state.live_restore and not is_free_for_defaults(cluster, engine):
+            return f"mesosctl leaves {engine.config} to its owner. {advice}"
+    return ""
 
 
 def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
@@ -130,7 +145,7 @@ def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
     # mesosctl has already added.
     engine = facts.docker_engine
     is_managed = choose_engine_source(cluster, facts) != "none"
-    return is_managed or engine.running or engine.has_own_live_restore
+    return is_managed or engine.running or bool(engine.own_live_restore)
 
 
 def _build_resources_for_unmanaged_file(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -140,7 +155,7 @@ def _build_resources_for_unmanaged_file(cluster: Cluster, host: Host, facts: Fac
     turns live-restore off.
     """
     engine, is_wanted = facts.docker_engine, _is_wanted(cluster, host, facts)
-    keeps_setting = is_wanted and engine.has_own_live_restore
+    keeps_setting = is_wanted and engine.own_live_restore
     desired = _build_shutdown_resources(facts) if keeps_setting else _build_shutdown_removal(facts)
     if is_wanted and (advice := _advise_owner(engine)):
         desired.append(make_note(_describe_setting(engine), f"a restart of Docker stops all containers. {advice}"))
@@ -174,18 +189,6 @@ def _build_shutdown_resources(facts: Facts) -> list[Resource]:
         File(path=DROP_IN, content=render(DROP_IN, DropInValues(SHUTDOWN_SCRIPT))),
         _build_daemon_reload(engine),
     ]
-
-
-def _build_removal_resources(facts: Facts) -> list[Resource]:
-    """Return the resources that remove the setting and the shutdown files, if mesosctl has added them."""
-    engine = facts.docker_engine
-    desired: list[Resource] = []
-    if engine.has_own_live_restore:
-        remove = f"{_build_preamble(engine)}remove_own_setting"
-        name = f"removal of {_describe_setting(engine)}"
-        is_ours = f"[ -e {MARKER_FILE} ]"
-        desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
-    return [*desired, *_build_shutdown_removal(facts)]
 
 
 def _build_shutdown_removal(facts: Facts) -> list[Resource]:
@@ -237,9 +240,3 @@ def _build_drop_in_test(engine: DockerFacts) -> str:
 
 def _describe_setting(engine: DockerFacts) -> str:
     return f"live-restore in {engine.config}"
-
-
-def _build_preamble(engine: DockerFacts) -> str:
-    """Return the shell variables and functions that precede each call of a function in live_restore.sh."""
-    variables = f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}"
-    return f"{variables}\n{restart.read_restart_script()}{read_compact_script('tasks/docker/live_restore.sh')}"

@@ -57,7 +57,7 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
         ready=f"{sh(client)} version >/dev/null",
     )
 
-    preamble = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{read_restart_script()}"
+    preamble = format_preamble(engine)
     wait_for_containers = AroundRestart(
         name="wait for the containers after Docker has restarted",
         check=f'{preamble}[ ! -e "$R" ]',
@@ -148,6 +148,12 @@ def explain_unavailable_live_restore(engine: DockerFacts) -> str:
     if daemon_json.parse(engine.settings).get("live-restore", True) is not True:
         return f"{engine.config} turns live-restore off"
     return ""
+
+
+def format_preamble(engine: DockerFacts) -> str:
+    """Return restart.sh, after the line that sets its variables."""
+    variables = f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}"
+    return f"{variables}\n{read_restart_script()}"
 
 
 def read_restart_script() -> str:

@@ -67,21 +67,21 @@ with_live_restore() {
 	_json=${_json%.}
 	case $(printf %s "$_json" | tr -d ' \t\r\n') in
 	'' | '{}') printf '{"live-restore": %s}\n' "$1" ;;
-	*) printf %s "$_json" | sed "/{/{s/{/{\"live-restore\": $1,/;:rest
-n;b rest
-}" ;;
+	*) printf '%s{"live-restore": %s,%s' "${_json%%\{*}" "$1" "${_json#*\{}" ;;
 	esac
+}
+
+# replace_content PATH: writes standard input to a file in one step. Its mode and owner stay.
+replace_content() {
+	_new=$1.mesosctl-new
+	if [ -e "$1" ]; then cp -p "$1" "$_new"; else (umask 022 && mkdir -p "${1%/*}" && : >"$_new"); fi &&
+		cat >"$_new" && place "$_new" "$1" && label "$1"
 }
 
 # reload VALUE: writes daemon.json with live-restore and lets the daemon read it, which takes it a moment.
 reload() {
-	_new=$_file.mesosctl-new
-	if [ -e "$R/before" ]; then
-		cp -p "$R/before" "$_new" && with_live_restore "$1" <"$R/before" >"$_new"
-	else
-		(umask 022 && mkdir -p "${_file%/*}" && with_live_restore "$1" </dev/null >"$_new")
-	fi || return
-	sha256sum <"$_new" >"$R/sum" && place "$_new" "$_file" && label "$_file" && signal_reload "$1"
+	cat "$R/before" 2>/dev/null | with_live_restore "$1" >"$R/text" && sha256sum <"$R/text" >"$R/sum" &&
+		replace_content "$_file" <"$R/text" && signal_reload "$1"
 }
 
 # put_back: daemon.json as it was, unless somebody has changed it since.
@@ -91,11 +91,7 @@ put_back() {
 	if [ "$(sha256sum 2>/dev/null <"$_file")" = "$(cat "$R/sum")" ]; then
 		# the daemon keeps a setting that is gone from the file
 		[ -e "$R/was_on" ] || reload false || :
-		if [ -e "$R/before" ]; then
-			cp -p "$R/before" "$_file.mesosctl-new" && place "$_file.mesosctl-new" "$_file" && label "$_file"
-		else
-			rm -f "$_file"
-		fi || return
+		if [ -e "$R/before" ]; then replace_content "$_file" <"$R/before"; else rm -f "$_file"; fi || return
 	fi
 	rm -f "$R/sum" "$R/before" "$R/was_on"
 }

@@ -278,6 +278,7 @@ def _export_settings(host: Host) -> dict[str, Any]:
         "attributes": dict(host.attributes),
         "resources": dict(host.resources),
         "flags": dict(host.flags),
+        "docker_settings": dict(host.docker_settings),
         "work_dir": host.work_dir,
         "containerizers": list(host.containerizers or ()),
         "disks": [

@@ -10,23 +10,24 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.tasks.docker import registries
+from mesosctl.tasks.docker import daemon_change, daemon_json
 from mesosctl.tasks.docker import repository as docker_repository
+from mesosctl.tasks.docker.daemon_keys import Needs
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield the refusals for all agents.
 
-    Three things are checked: the settings for registry mirrors, whether installed software prevents a usable engine,
+    Three things are checked: the change of daemon.json, whether installed software prevents a usable engine,
     and whether the package source works on the host's system.
     """
     for host in cluster.with_role(Role.AGENT):
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
-        yield from registries.find_mirror_refusals(cluster, host.name, host_facts)
+        yield from find_settings_refusals(cluster, host, host_facts)
 
         source = docker_repository.find_engine_origin(cluster, host_facts)
         if source != "none" and (reason := _explain_unusable_engine(host_facts.docker_engine)):
@@ -75,6 +76,47 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 "this release has no codename, which Docker's repository needs",
                 "set docker.source to os",
             )
+
+
+def find_settings_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """Yield a problem for each reason why the host's daemon.json must not be changed."""
+    engine, hosts = facts.docker_engine, (host.name,)
+    if daemon_json.is_unmanaged(cluster):
+        return
+
+    if cluster.docker.mirrors and "--registry-mirror" in engine.flags:
+        what = f"Docker has --registry-mirror on its command line, and would not start with mirrors in {engine.config}"
+        yield Problem("docker-mirrors", hosts, what, "move that mirror from Docker's options to docker.mirrors")
+
+    if error := daemon_change.find_file_error(cluster, engine):
+        what = f"cannot be changed, because {engine.config} is not valid: {error}"
+        fix = "repair that file; Docker would not start again with it"
+        if cluster.docker.mirrors or engine.own_mirrors:
+            yield Problem("docker-mirrors", hosts, f"the registry mirrors {what}", fix)
+        elif cluster.merge_docker_settings(host) or engine.own_settings:
+            yield Problem("docker-settings", hosts, f"Docker's settings {what}", fix)
+    elif engine.path:
+        yield from _refuse_harmful_change(host.name, engine, daemon_change.plan_change(cluster, host, facts))
+
+
+def _refuse_harmful_change(host: str, engine: DockerFacts, change: daemon_change.DaemonChange) -> Iterator[Problem]:
+    if engine.has_data and (keys := change.list_keys(Needs.NO_DATA)):
+        what = f"a change of {', '.join(keys)} would hide Docker's containers, images and volumes"
+        fix = (
+            f"keep the present value in the host's `docker_settings`. Or run `mesosctl drain {host}`, and then either "
+            "move Docker's data while it is stopped, or leave the data behind"
+        )
+        yield Problem("docker-data", (host,), what, fix, may_be_accepted=True)
+
+    if change.drain_reason and engine.info.get("ContainersRunning"):
+        fix = (
+            f"run `mesosctl drain {host}`, and stop the host's other containers. Then run "
+            f"`mesosctl bootstrap --limit {host}` and `mesosctl undrain {host}`"
+        )
+        yield Problem("docker-containers", (host,), change.drain_reason, fix)
+    elif change.restarts and engine.running and not (engine.info or engine.pending_change):
+        what = "Docker is not responding, so a restart for its new settings might stop containers"
+        yield Problem("docker-settings", (host,), what, f"see its log on the host: journalctl -u {engine.service}")
 
 
 def _explain_unusable_engine(engine: DockerFacts) -> str:

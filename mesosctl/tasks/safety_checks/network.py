@@ -10,11 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.shared_files import DAEMON_JSON
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import list_some
-from mesosctl.tasks.docker import bridge
+from mesosctl.tasks.docker import bridge, daemon_json
 from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.network.addresses import AddressFinder, has_explicit_listen_addresses, is_address_missing
 
@@ -24,7 +23,6 @@ MISSING_ADDRESS_ADVICE = (
     "for good, change the address in DNS or in the inventory (for a name or an alias, as `address` in host_settings)"
 )
 """This advice lists none of the host's other addresses, because they may belong to a management network."""
-OTHER_NETWORK_ADVICE = f'set "bip" in {DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
 
 
 def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
@@ -135,21 +133,20 @@ def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
         will_start_docker = (
             host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
         )
-        if will_start_docker and not bridge.choose_bridge_network(cluster, host_facts):
-            for network, names in bridge.find_hidden_addresses(cluster, host_facts).items():
+        if will_start_docker and not bridge.choose_bridge_network(cluster, host, host_facts):
+            for network, names in bridge.find_hidden_addresses(cluster, host, host_facts).items():
                 what = (
                     f"Docker's bridge would take {network}, and cut the host off from {list_some(names, 'addresses')}"
                 )
-                fix = suggest_bridge_setting(cluster, host_facts) or OTHER_NETWORK_ADVICE
+                fix = suggest_bridge_setting(cluster, host, host_facts)
                 yield Problem("docker-bridge", (host.name,), what, fix, may_be_accepted=True)
 
 
-def suggest_bridge_setting(cluster: Cluster, facts: Facts) -> str:
-    """Return the line that the owner of daemon.json should add before Docker starts, as advice, or "" if none helps."""
-    network = bridge.suggest_bridge_network(cluster, facts)
-    if network is None:
-        return ""
-    return f'mesosctl leaves {DAEMON_JSON} to its owner, who can add: "bip": "{bridge.format_bip(network)}"'
+def suggest_bridge_setting(cluster: Cluster, host: Host, facts: Facts) -> str:
+    """Return advice on giving Docker's bridge a harmless network."""
+    if network := bridge.suggest_bridge_network(cluster, host, facts):
+        return daemon_json.advise_setting(cluster, "bip", bridge.format_bip(network))
+    return "choose an unused network; for example, " + daemon_json.advise_setting(cluster, "bip", "10.213.0.1/16")
 
 
 def binds_address(cluster: Cluster, host: Host) -> bool:

@@ -63,6 +63,7 @@ FEATURES = {
     "hosts_change": (
         "cluster/test_dependents",
         "cluster/test_editions",
+        "cluster/test_docker_settings",
         "cluster/test_hosts_differ",
         "cluster/test_other_owners",
         "cluster/test_patch*",

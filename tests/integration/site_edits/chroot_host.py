@@ -15,7 +15,7 @@ from mesosctl.engine.limit import Limit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model.distribution import Bundle
 from mesosctl.model.report import Status
-from mesosctl.model.shared_files import SHARED_FILES
+from mesosctl.model.shared_files import DAEMON_JSON, SHARED_FILES
 from mesosctl.operations import workflow
 from mesosctl.operations.setup import reset
 from mesosctl.resources.program import APPLY, Mode, compile_program
@@ -68,6 +68,8 @@ class ChrootHost:
         self.version = 0
         """A number in the inventory. A new one changes what mesosctl writes into most files."""
         self.has_proxy = True
+        self.docker_settings = {}
+        self.is_docker_unmanaged = False
 
         for folder in ("usr", "local/bin", "dev", "tmp", "run", "root", "home/deploy"):
             (root / folder).mkdir(parents=True)
@@ -126,6 +128,9 @@ class ChrootHost:
             "proxy": proxy | login if self.has_proxy else proxy,
             **SYSTEMS[self.system][1],
         }
+        document["docker"]["settings"] = self.docker_settings
+        if self.is_docker_unmanaged:
+            document |= {"docker": {}, "unmanaged_files": [DAEMON_JSON]}
         inventory = read_bytes(yaml.safe_dump(document).encode(), self.root / "inventory.yaml")
         assert [error.message for error in inventory.errors] == []
         hosts = tuple(replace(host, host_keys=("ssh-ed25519 AAAAhost",)) for host in inventory.cluster.hosts)

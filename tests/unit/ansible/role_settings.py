@@ -63,6 +63,7 @@ OF_HOST_READ_BY = {
     "zookeeper": "zookeeper_id packages",
     **dict.fromkeys(("marathon", "mesos_ingress", "mesos_master", "mesos_names", "monitoring"), "packages"),
     "mesos_agent": "zone region packages attributes resources flags work_dir containerizers disks",
+    "docker": "docker_settings",
 }
 """Likewise for `mesosctl_host`."""
 

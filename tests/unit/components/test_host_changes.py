@@ -63,7 +63,7 @@ monitoring: {alerts: {webhooks: ["https://alerts.example"]}}
 """
 VARIANTS = """
 - proxy: {http: "http://192.0.2.9:3128", tools: {containers: true}}
-- docker: {source: os}
+- docker: {source: os, settings: {data-root: /srv/docker}}
   monitoring:
     alerts: {webhooks: ["https://alerts.example"]}
     prometheus: {location: "https://mirror.example/prometheus.tar.xz", sha256: SUM}
@@ -129,6 +129,8 @@ def list_changes(resource):
             yield "files", f"{resource.path}/"
         case File() | Block() | Link() | SettingLine():
             yield "files", resource.path
+        case FileCommand() if resource.files:
+            yield from (("files", file.path) for file in resource.files)
         case Command():
             yield from (("files", path) for path in SCRIPTED_FILES if path in resource.apply)
             # The links to a release's programs depend on the release, so the page describes them in a sentence.

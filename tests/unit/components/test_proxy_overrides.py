@@ -14,7 +14,6 @@ from mesosctl.model.report import HostReport, Report, Status
 from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.docker import registries
 from mesosctl.tasks.proxy import advice, maven_settings, shells
 from mesosctl.tasks.proxy_overrides import commands
 from tests.unit.components.proxy_tree import (
@@ -167,31 +166,6 @@ def test_a_file_that_changed_or_vanished_is_not_overwritten(tree):
     file.unlink()
     tree.apply(NO_PROXY)
     assert (file.exists(), tree.plan(NO_PROXY)) == (False, [])
-
-
-def test_daemon_json_gets_mirrors_in_the_same_run_and_is_restored_by_reset(tree):
-    file = tree.write(DAEMON_JSON, f'{{"proxies": {{"http-proxy": "{OLD}"}}}}')
-    cluster = replace(CLUSTER, docker=replace(CLUSTER.docker, mirrors=("https://mirror",)))
-    facts = tree.gather()
-    facts = replace(facts, docker_engine=replace(facts.docker_engine, settings=file.read_text()))
-
-    def list_mirror_commands(facts):
-        [command] = registries.build_mirror_resources(cluster, HOST, facts)
-        scripts = {
-            name: getattr(command, name)
-            .replace("config=/", f"config={tree.root}/")
-            .replace("daemon_pid() {", "daemon_pid() { return 1")
-            for name in ("check", "apply", "revert")
-        }
-        return [replace(command, **scripts)]
-
-    assert tree.run([*tree.plan(), *list_mirror_commands(facts)]) == [Status.CHANGED] * 2
-    assert (OLD in file.read_text(), "mirror" in file.read_text()) == (False, True)
-
-    engine = replace(facts.docker_engine, settings=file.read_text(), own_mirrors=cluster.docker.mirrors)
-    facts = replace(tree.gather(), docker_engine=engine)
-    tree.run([*commands.build_reset_commands(cluster, facts), *list_mirror_commands(facts)], revert=True)
-    assert (OLD in file.read_text(), "mirror" in file.read_text()) == (True, False)
 
 
 def test_an_unmanaged_file_fails_the_host_but_another_users_file_does_not(tree):

@@ -68,7 +68,7 @@ def test_a_change_to_the_whole_host_is_not_hidden_in_the_configuration_of_the_cl
 def test_only_the_setting_itself_promises_live_restore(resources):
     """The host may leave the setting to the owner of daemon.json, and still get the other files."""
     promising = {resource.id for resource in resources if "live-restore" in resource.purpose.action}
-    assert promising <= {"live-restore in /etc/docker/daemon.json"}
+    assert all(name.endswith(" in /etc/docker/daemon.json") for name in promising)
 
 
 def test_an_authorized_key_says_whose_account_it_opens(resources):

@@ -152,7 +152,7 @@ def test_the_hosts_recognize_every_line_that_mesosctl_writes(cluster_with_passwo
 
 
 def test_an_unmanaged_daemon_json_keeps_the_mirrors_and_the_setting_that_mesosctl_has_added():
-    engine = DockerFacts(path="/usr/bin/dockerd", running=True, has_own_live_restore=True, own_mirrors=("https://m",))
+    engine = DockerFacts(path="/usr/bin/dockerd", running=True, own_live_restore="on", own_mirrors=("https://m",))
     hosts = [replace(facts_of("debian"), docker_engine=engine)]
     resources = list_resources(read_cluster(f"unmanaged_files: [{DAEMON_JSON}]"), hosts)
 

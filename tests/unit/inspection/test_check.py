@@ -259,9 +259,8 @@ TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
         "docker-mtu",
         "a1",
         {
-            "network": NetworkFacts(
-                default_route_devices=frozenset({"eth0"}), mtu_by_device={"eth0": 1400}, daemon_json="{}"
-            )
+            "network": NetworkFacts(default_route_devices=frozenset({"eth0"}), mtu_by_device={"eth0": 1400}),
+            "docker_engine": DockerFacts(settings="{}"),
         },
         Severity.WARNING,
         "eth0 has 1400",

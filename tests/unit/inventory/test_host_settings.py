@@ -16,9 +16,9 @@ from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory, read, read_bytes
 from mesosctl.runtime.flags.kinds import DOMAIN
 from mesosctl.runtime.resources import Resources
-from mesosctl.tasks.docker import registries
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import agents, disks
+from mesosctl.tasks.safety_checks.docker import find_settings_refusals
 
 HOSTS = {"masters": ["m1"], "agents": ["a1", "a2=192.0.2.22"], "secure": False}
 MOUNT = {"path": "/mnt/db", "type": "mount"}
@@ -129,12 +129,12 @@ def test_a_mount_disk_must_be_mounted_ours_and_large_enough(inventory, present, 
 
 @pytest.mark.parametrize(
     "engine",
-    [{"settings": '{"debug": true,}'}, {"settings": '{"registry-mirrors": "x"}'}, {"has_mirror_flag": True}],
+    [{"settings": '{"debug": true,}'}, {"settings": '{"registry-mirrors": "x"}'}, {"flags": ("--registry-mirror",)}],
 )
 def test_mirrors_are_refused_where_docker_would_not_start_again(inventory, engine):
     cluster = load_inventory(inventory(docker={"mirrors": "https://mirror.example"}))
     facts = replace(make_typical_facts("debian"), docker_engine=DockerFacts(**engine))
-    assert [refusal.id for refusal in registries.find_mirror_refusals(cluster, "a1", facts)] == ["docker-mirrors"]
+    assert [refusal.id for refusal in find_settings_refusals(cluster, cluster.host("a1"), facts)] == ["docker-mirrors"]
 
 
 def test_a_mirror_with_a_path_is_refused(inventory):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import socket
 from dataclasses import replace
@@ -19,12 +18,12 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import File
 from mesosctl.runtime.http.local_peers import find_local_peer
 from mesosctl.tasks import safety_checks
-from mesosctl.tasks.docker import bridge, first_start
+from mesosctl.tasks.docker import bridge
 from mesosctl.transport.configuration.endpoint import Endpoints
 from tests.helpers.tiers import needs
+from tests.unit.components.daemon_plans import list_written
 
 
 def route(destination: str, device: str, *, via_gateway: bool = False) -> str:
@@ -50,8 +49,8 @@ def told(*lines: str, running: bool = False, daemon_json: str | None = None) -> 
     answer = PrintedValues("n")
     for line in ("address 127.0.0.1", "address 10.0.0.2", route("0.0.0.0/0", "eth0", via_gateway=True), *lines):
         answer.add_line(f"n {line}")
-    facts = replace(network.read(answer), daemon_json=daemon_json)
-    return replace(make_typical_facts("debian"), network=facts, docker_engine=DockerFacts(running=running))
+    engine = DockerFacts(running=running, settings=daemon_json)
+    return replace(make_typical_facts("debian"), network=network.read(answer), docker_engine=engine)
 
 
 def agent_of(master: str, own: str = "10.0.0.2") -> Cluster:
@@ -120,7 +119,7 @@ def test_two_hosts_cannot_share_an_ssh_address(tmp_path: Path) -> None:
 )
 def test_the_bridge_moves_out_of_the_way(master: str, lines: list[str], bip: str | None) -> None:
     cluster, facts = agent_of(master), told(*lines)
-    written = [json.loads(item.content) for item in first_start.resources(cluster, facts) if isinstance(item, File)]
+    written = list_written(cluster, cluster.host("a"), facts)
     assert written == ([{"bip": bip}] if bip else [])
     assert refused(cluster, facts) == []
 
@@ -128,19 +127,19 @@ def test_the_bridge_moves_out_of_the_way(master: str, lines: list[str], bip: str
 def test_the_owner_of_another_file_is_told_the_line_that_moves_the_bridge() -> None:
     cluster, facts = agent_of("172.17.5.5"), told(LINK, daemon_json='{"debug": true}')
     [refusal] = safety_checks.network.check_docker_bridges(cluster, {"a": facts})
-    assert first_start.resources(cluster, facts) == []
-    assert (refusal.id, refusal.fix.endswith('"bip": "172.18.0.1/16"')) == ("docker-bridge", True)
+    assert list_written(cluster, cluster.host("a"), facts) == []
+    assert (refusal.id, refusal.fix.endswith('"bip": "172.18.0.1/16" to `docker.settings`')) == ("docker-bridge", True)
 
 
 def test_the_operators_bridge_is_refused_rather_than_changed() -> None:
     cluster, facts = agent_of("10.9.0.7"), told(LINK, daemon_json='{"bip": "10.9.0.1/24"}')
-    assert (first_start.resources(cluster, facts), refused(cluster, facts)) == ([], ["docker-bridge"])
+    assert (list_written(cluster, cluster.host("a"), facts), refused(cluster, facts)) == ([], ["docker-bridge"])
 
 
 def test_a_running_engine_is_left_alone() -> None:
     cluster, facts = agent_of("172.17.5.5"), told(route("172.17.0.0/16", "docker0"), running=True)
-    assert (first_start.resources(cluster, facts), refused(cluster, facts)) == ([], [])
-    assert list(bridge.find_hidden_addresses(cluster, facts).values()) == [["m (172.17.5.5)"]]
+    assert (list_written(cluster, cluster.host("a"), facts), refused(cluster, facts)) == ([], [])
+    assert list(bridge.find_hidden_addresses(cluster, cluster.host("a"), facts).values()) == [["m (172.17.5.5)"]]
 
 
 @pytest.mark.parametrize("family", ["debian", "redhat"])

@@ -1,0 +1,156 @@
+"""Computes what a host's daemon.json must contain, and what the running engine needs in order to get there.
+
+The content has three layers: the site's own settings, what mesosctl derives (the bridge, `docker.mirrors` and
+live-restore), and `docker.settings` on top. Each run takes the top layer off and puts it on again, so a key that has
+left the inventory returns to the value beneath it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.facts.docker import DockerFacts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.support.frozen import frozen
+from mesosctl.tasks.docker import bridge, containers, daemon_json, live_restore, mtu
+from mesosctl.tasks.docker.daemon_json import Settings
+from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, MIRRORS, Needs, find_needs, get_key
+from mesosctl.tasks.docker.daemon_state import DaemonState, is_free_for_defaults, list_edits, read_state, undo_edits
+from mesosctl.tasks.docker.repository import choose_engine_source
+
+
+@frozen(kw_only=True)
+class DaemonChange:
+    """The step from one state of daemon.json to another. The two may be equal."""
+
+    old: DaemonState
+    new: DaemonState
+    needs: dict[str, Needs]
+    """The keys that the daemon has to read, and what each one needs."""
+    restarts: bool = False
+    drain_reason: str = ""
+    """Why no container may run during the restart, or "" if they survive it."""
+
+    def list_keys(self, at_least: Needs) -> list[str]:
+        return [key for key, needs in self.needs.items() if needs >= at_least]
+
+
+def find_file_error(cluster: Cluster, engine: DockerFacts) -> str:
+    """Return why no change of daemon.json can be computed, or "" if the file is valid."""
+    if syntax_error := daemon_json.find_syntax_error(engine.settings):
+        return syntax_error
+    listed = daemon_json.parse(engine.settings).get(MIRRORS, []) if cluster.docker.mirrors or engine.own_mirrors else []
+    is_list = isinstance(listed, list) and all(isinstance(address, str) for address in listed)
+    return "" if is_list else f"{MIRRORS} is not a list of addresses"
+
+
+def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
+    """Return the change that brings a valid daemon.json in line with the inventory."""
+    engine = facts.docker_engine
+    old = read_state(engine)
+    change = _compare_states(old, _compute_state(cluster, host, facts, old), engine)
+
+    # A stopped engine is started for the inventory's keys, because only a start shows whether it accepts them.
+    is_declared = any(key in change.new.declared for key in change.needs)
+    starts = is_declared and bool(engine.path) and choose_engine_source(cluster, facts) != "none"
+    may_have_containers = engine.running or (engine.restarting and bool(engine.pending_change))
+    restarts = bool(change.list_keys(Needs.RESTART)) if may_have_containers else starts
+    if not restarts:
+        return change
+    return replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
+
+
+def plan_reset(cluster: Cluster, engine: DockerFacts) -> DaemonChange:
+    """Return the change that takes mesosctl's settings out. An engine that stays must still find its data."""
+    old = read_state(engine)
+    state = replace(old, settings=undo_edits(old.settings, old.declared))
+    settings = live_restore.remove_setting(_set_mirrors(state, ())).settings
+
+    if engine.ours and is_free_for_defaults(cluster, engine):
+        settings = {key: value for key, value in settings.items() if key not in ("bip", "mtu")}
+    elif engine.has_data and not engine.ours:
+        kept = _compare_states(old, DaemonState(settings=settings), engine).list_keys(Needs.NO_DATA)
+        settings = undo_edits(settings, list_edits(old.settings, settings, kept))
+    return _compare_states(old, DaemonState(settings=settings), engine)
+
+
+def _compute_state(cluster: Cluster, host: Host, facts: Facts, old: DaemonState) -> DaemonState:
+    if not host.has(Role.AGENT):
+        # The engine of a former agent may serve others, so it keeps the remaining settings until `reset`.
+        return old if LIVE_RESTORE in old.declared else live_restore.remove_setting(old)
+
+    declared = cluster.merge_docker_settings(host)
+    settings = undo_edits(old.settings, old.declared, forced=declared) | _choose_bridge_settings(cluster, host, facts)
+    state = _set_mirrors(replace(old, settings=settings), cluster.docker.mirrors)
+    state = live_restore.update_setting(cluster, host, facts, state)
+
+    engine, settings = facts.docker_engine, state.settings | declared
+    is_created = bool(settings) and (engine.is_config_ours or engine.settings is None)
+    return replace(
+        state,
+        settings=settings,
+        declared=list_edits(state.settings, declared, declared),
+        is_created=is_created if settings != old.settings else old.is_created,
+    )
+
+
+def _choose_bridge_settings(cluster: Cluster, host: Host, facts: Facts) -> Settings:
+    """Return the network and the MTU that an engine needs at its first start. They then stay in the file."""
+    settings: Settings = {}
+    if choose_engine_source(cluster, facts) == "none":
+        return settings
+    if network := bridge.choose_bridge_network(cluster, host, facts):
+        settings["bip"] = bridge.format_bip(network)
+    if (uplink := mtu.find_uplink_for_new_engine(cluster, host, facts)) and mtu.can_set_mtu(cluster, facts):
+        settings["mtu"] = uplink.mtu
+    return settings
+
+
+def _set_mirrors(state: DaemonState, mirrors: Sequence[str]) -> DaemonState:
+    """Return the state with these mirrors in front of the site's own."""
+    if not (mirrors or state.mirrors):
+        return state
+    of_site = [address for address in state.settings.get(MIRRORS, ()) if address not in state.mirrors]
+    own = [address for address in mirrors if address not in of_site and f"{address}/" not in of_site]
+    settings = state.settings | {MIRRORS: own + of_site}
+    if not settings[MIRRORS]:
+        del settings[MIRRORS]
+    return replace(state, settings=settings, mirrors=own)
+
+
+def _compare_states(old: DaemonState, new: DaemonState, engine: DockerFacts) -> DaemonChange:
+    keys = {key for key in old.settings | new.settings if old.settings.get(key) != new.settings.get(key)}
+    keys.update(engine.pending_change.get("edits", ()), _list_unread_keys(old, new, engine))
+    needs = {key: find_needs(key, old.settings.get(key), new.settings.get(key), engine.info) for key in sorted(keys)}
+    return DaemonChange(old=old, new=new, needs=needs)
+
+
+def _list_unread_keys(old: DaemonState, new: DaemonState, engine: DockerFacts) -> list[str]:
+    """Return mesosctl's keys for which the running daemon reports another value, whatever the file says."""
+    keys = []
+    for key in new.declared:
+        # Docker reports its root with all links resolved. Only the host can compare that, and has done so before.
+        is_confirmed = key == DATA_ROOT and key in old.declared
+        if not is_confirmed and engine.info.get(get_key(key).reported_as) not in (None, new.settings.get(key)):
+            keys.append(key)
+
+    if new.live_restore and new.settings.get(LIVE_RESTORE) and engine.live_restore is False:
+        keys.append(LIVE_RESTORE)
+    if engine.info and any(f"{mirror}/" not in str(engine.info.get("RegistryConfig")) for mirror in new.mirrors):
+        keys.append(MIRRORS)
+    return keys
+
+
+def _explain_drain(cluster: Cluster, host: Host, engine: DockerFacts, change: DaemonChange) -> str:
+    if keys := change.list_keys(Needs.NO_CONTAINERS):
+        return f"Docker cannot change {', '.join(keys)} while containers run"
+
+    restart = f"a change of {', '.join(change.list_keys(Needs.RESTART))} restarts Docker"
+    is_off_by_flag = "--live-restore" in engine.flags and not engine.has_live_restore_flag
+    if engine.swarm or is_off_by_flag or change.new.settings.get(LIVE_RESTORE) is False:
+        return f"{restart}, which stops all containers because live-restore is off"
+    if containers.has_tasks_that_fail_on_restart(cluster, host):
+        return f"{restart}, which the tasks of this distribution of Mesos do not survive"
+    return ""
