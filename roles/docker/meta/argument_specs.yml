@@ -89,6 +89,10 @@ argument_specs:
                 type: bool
                 description: 'Leave Docker''s C(live-restore) on, so that containers survive its restarts.
                   Needs the bundled runtime. Default from edition 2 on: C(true).'
+              settings:
+                type: dict
+                description: 'Settings for the agents'' daemon.json, under Docker''s own keys. Example:
+                  C({data-root: /srv/docker}).'
           bundle:
             type: str
             description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
@@ -103,6 +107,10 @@ argument_specs:
           address:
             type: str
             description: 'Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible.'
+          docker_settings:
+            type: dict
+            description: 'Settings of this host''s Docker, in addition to C(docker.settings). C(null) leaves
+              one of those out. Example: C({data-root: /srv/docker}).'
       mesosctl_groups:
         type: dict
         description: 'Other names for the groups, such as C({zookeeper: servers}). With C(""), no host has
