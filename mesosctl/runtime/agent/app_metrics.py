@@ -19,8 +19,8 @@ from mesosctl.runtime.agent.statistics import Usage
 from mesosctl.runtime.agent.task_listeners import FindFirstProcess
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.process.control_groups import GroupMeter
+from mesosctl.runtime.prometheus import Exposition
 from mesosctl.runtime.protocol.tasks import TaskState
 
 _MEASURE_SECONDS = 55

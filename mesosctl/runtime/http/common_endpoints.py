@@ -11,8 +11,8 @@ from inspect import isawaitable
 
 from aiohttp import hdrs, web
 
+from mesosctl.runtime import prometheus
 from mesosctl.runtime.flags.kinds import parse_duration
-from mesosctl.runtime.http import prometheus
 from mesosctl.runtime.http.answers import (
     body_response,
     empty_response,

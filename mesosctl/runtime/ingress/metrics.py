@@ -18,7 +18,6 @@ import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.haproxy import Haproxy
-from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.ingress.exporter import (
     SLOW,
     SLOW_SECONDS,
@@ -29,6 +28,7 @@ from mesosctl.runtime.ingress.exporter import (
 )
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.planner import read_certificates
+from mesosctl.runtime.prometheus import Exposition
 
 REQUESTS_FILE = "requests.json"
 _PERIOD_SECONDS = (300, 60)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.http.prometheus import format_mesos_metrics
 from mesosctl.runtime.master.views.metrics import collect_metrics
+from mesosctl.runtime.prometheus import format_mesos_metrics
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import Value

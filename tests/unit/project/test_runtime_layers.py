@@ -20,6 +20,7 @@ LAYERS = (
         "server_address",
         "container_rights",
         "probe_names",
+        "prometheus",
         "protocol",
         "rights",
         "stored_data",

@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 from prometheus_client import parser
 
-from mesosctl.runtime.http import prometheus
+from mesosctl.runtime import prometheus
 from tests.helpers.runtime.marathon_api import Api, api_test
 from tests.helpers.runtime.master_cluster import FRAMEWORK, INFO
 from tests.unit.agent.web import Web, with_web

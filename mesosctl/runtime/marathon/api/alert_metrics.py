@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.symptoms import describe_unserved, find_unserved_url
+from mesosctl.runtime.prometheus import Exposition
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
 from mesosctl.shared.marathon_model.answers.release import CRASHES_UNTIL_FAILURE
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState

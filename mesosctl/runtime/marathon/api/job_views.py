@@ -10,11 +10,11 @@ from collections.abc import Collection
 
 from msgspec.structs import asdict
 
-from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.job_runs import is_unreachable
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.structs import TaskPlace
+from mesosctl.runtime.prometheus import Exposition
 from mesosctl.shared.marathon_model import format_version
 from mesosctl.shared.marathon_model.answers.jobs import (
     FinishedRun,

@@ -19,7 +19,6 @@ import msgspec
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.http.logins import login_of
-from mesosctl.runtime.http.prometheus import CONTENT_TYPE, Exposition
 from mesosctl.runtime.marathon.api import alert_metrics
 from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
@@ -29,6 +28,7 @@ from mesosctl.runtime.marathon.api.views import list_visible_instances
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
+from mesosctl.runtime.prometheus import CONTENT_TYPE, Exposition
 from mesosctl.runtime.stored_data import UnknownFormatError
 from mesosctl.shared.host_and_port import strip_port
 from mesosctl.shared.marathon_model import ValidationError, Violation
