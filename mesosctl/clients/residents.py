@@ -89,7 +89,7 @@ class Residents:
     def can_hold_lost(self) -> bool:
         """Check whether this Marathon supports the `holds` argument of `give_up`."""
         try:
-            return self._fetch_list().holds_lost
+            return self._retry_during_election(self._fetch_list).holds_lost
         except ResidentsUnsupported:
             return False
 

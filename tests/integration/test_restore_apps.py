@@ -148,6 +148,30 @@ def test_after_an_interruption_nothing_starts_until_a_second_run_has_filled_all_
     assert cluster.app(app)["labels"] == {}
 
 
+def test_only_the_instance_that_has_lost_its_volumes_is_restored(cluster: Site) -> None:
+    app = "/lost/db"
+    cluster.apply(database(app, instances=2, container={"type": "MESOS", "volumes": VOLUMES}))
+    cluster.write(app, "a", "b")
+    cluster.run("backup lost.backup --volumes")
+    cluster.write(app, "newer", "newer")
+
+    lost = cluster.residents(app)[0]
+    cluster.marathon.request("POST", f"/v2/volumes/{lost['id']}/hold", {"reason": "the loss of its host"})
+    cluster.marathon.until(lambda: cluster.residents(app)[0]["stopped"])
+    cluster.marathon.request("POST", f"/v2/volumes/{lost['id']}/give-up", {"host": lost["site"]["host"], "hold": True})
+    assert "volume start-empty" in cluster.run(f"app update {app} mem=24 --stable 0")
+
+    cluster.kill_after_one_volume(f"restore lost.backup --app {app}")
+    cluster.run("backup later.backup --volumes")
+    assert "lacks the lost volume" in cluster.run(f"restore later.backup --app {app}", ExitCode.REFUSED)
+    held, replica = cluster.residents(app)
+    assert held["stopped"]
+
+    cluster.run(f"restore lost.backup --app {app}")
+    assert cluster.last_starts(app) == ["a", "newer"]
+    assert cluster.residents(app)[1] == replica
+
+
 def test_an_unfinished_restore_costs_neither_the_other_apps_their_backup_nor_itself_its_file(cluster: Site) -> None:
     cluster.apply(database("/night/db"), database("/night/other"))
     cluster.write("/night/db", "saved")

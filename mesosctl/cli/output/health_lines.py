@@ -30,7 +30,9 @@ def format_troubled_apps(status: ClusterStatus) -> Iterator[str]:
         status_word = click.style(app.status, fg="yellow" if app.status == "waiting" else "red")
         name = f"{app.id} (pod)" if app.kind == "pod" else app.id
         running = f"{app.instances.running_or_old} of {app.instances.desired} running"
-        yield f"  {name} is {status_word}, {running}: {app.message}"
+        # A lost volume has lines of its own, with the instance and the commands.
+        message = "a volume is lost" if app.is_only_awaiting_restore else app.message
+        yield f"  {name} is {status_word}, {running}: {message}"
     if len(apps) > MAX_LISTED_APPS:
         yield f"  and {len(apps) - MAX_LISTED_APPS} more; --output json lists all"
 

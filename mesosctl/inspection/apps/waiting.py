@@ -115,6 +115,8 @@ class Snapshot:
 
     def describe_obstacle(self, app: AppState) -> str:
         """Return why an instance of the app cannot be placed or is unhealthy, or "" if there is no such instance."""
+        if app.diagnosis and app.diagnosis.is_only_awaiting_restore:
+            return ""  # no deployment waits for such an instance
         if app.diagnosis:
             return app.cause if app.status in ("waiting", "unhealthy") else ""
         # `app.waiting` is the app's entry in the launch queue. If it has a `delay`, Marathon is only backing off after

@@ -408,7 +408,7 @@ class DeploymentTracker:
         for lost in self._lost_fields:
             if lost.id == app.id:
                 yield f"it does not do what you wrote, because {lost.field} has no effect; {lost.fix}"
-        if app.diagnosis and app.diagnosis.awaiting_restore and app.cause:
+        if app.diagnosis and app.diagnosis.is_only_awaiting_restore:
             yield app.cause
         if not app.desired_instances and app.id not in self._zero_instance_apps:
             yield f"it is suspended; to start it, run: {self.connection.format_command(f'scale {app.id} 1')}"

@@ -5,6 +5,7 @@ import io
 import json
 from contextlib import suppress
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,6 +15,7 @@ from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.context import ClusterWriter
+from mesosctl.operations.hosts import remove
 from mesosctl.operations.storage import volume_moves
 from mesosctl.transport import TransportError
 from tests.helpers.toolkit.moving_cluster import ROOM, Fault, Killed, MovingCluster
@@ -371,3 +373,15 @@ def test_nothing_is_removed_unless_marathon_holds_the_instance(mesosctl, world, 
 @pytest.mark.parametrize("options", ["", "--force --delete-volumes"])
 def test_only_a_lost_volume_is_waited_for(mesosctl, world, options):
     mesosctl(f"remove a1 --keep-stopped {options} -y", 64)
+
+
+def test_the_successor_of_the_only_marathon_holds_the_instances_before_the_agent_is_gone(world, monkeypatch):
+    steps = Mock()
+    steps.give_up_volumes.side_effect = [MesosctlError("no answer"), None]
+    monkeypatch.setattr(volume_moves, "give_up_volumes", steps.give_up_volumes)
+    for name in ("mark_gone", "write_inventory", "update_other_hosts"):
+        monkeypatch.setattr(remove, name, getattr(steps, name))
+
+    remove.abandon_lost_host(Mock(cluster=cluster()), Mock(host=cluster().host("m1"), keeps_stopped=True))
+    expected = ["give_up_volumes", "write_inventory", "update_other_hosts", "give_up_volumes", "mark_gone"]
+    assert [name for name, _, _ in steps.method_calls] == expected

@@ -329,6 +329,10 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     awaiting_restore: tuple[HeldInstance, ...] = msgspec.field(name="awaitingRestore", default=())
 
     @property
+    def is_only_awaiting_restore(self) -> bool:
+        return bool(self.awaiting_restore) and self.cause == "held" and self.waiting is None
+
+    @property
     def hosts(self) -> tuple[str, ...]:
         """The hosts on which the problem in `status` occurs. It is empty if no host is known."""
         if self.status == AppStatus.FAILING and self.failing:
