@@ -8,10 +8,10 @@ Nothing is synced, because a lost index only makes times unknown.
 from __future__ import annotations
 
 import fcntl
-import hashlib
 import os
 import struct
 import time
+import zlib
 from bisect import bisect_right
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -53,8 +53,8 @@ class LogIndex:
     def __init__(self, log: str) -> None:
         """`log` is the path of the current file, which may be in the sandbox of a nested container."""
         sandbox = find_executor_sandbox(os.path.dirname(log))
-        relative_path = log.removeprefix(os.path.dirname(sandbox))
-        self.key = hashlib.blake2b(os.fsencode(relative_path), digest_size=16).hexdigest()
+        relative_path = os.fsencode(log.removeprefix(sandbox))
+        self.key = f"{os.path.basename(sandbox)}-{zlib.crc32(relative_path):08x}"
         self._folder = get_index_folder(Path(sandbox))
         self._layout = self._folder / f"{self.key}.layout"
         self._marks = self._folder / f"{self.key}.marks"
