@@ -76,6 +76,7 @@ TOUR = """
 0 volume import: db db.tar --yes
 4 volume restore: db --yes
 4 volume purge: --all --yes
+4 volume start-empty: db --yes
 0 backup: backup --volumes --no-stop --yes --passphrase env:PASSPHRASE
 2 restore: backup --dry-run --passphrase env:PASSPHRASE
 0 state export: export --passphrase env:PASSPHRASE

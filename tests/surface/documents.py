@@ -87,6 +87,7 @@ TOUR = """
 0 volume list:
 1 volume restore: absent --dry-run
 0 volume purge: --all --dry-run
+4 volume start-empty: absent --dry-run
 4 volume export: absent absent.tar --dry-run
 4 volume import: absent bundle.tar --dry-run
 1 app scale: absent 1
