@@ -452,7 +452,7 @@ def test_the_result_repeats_a_warning_about_data(monkeypatch: pytest.MonkeyPatch
     connection = SimpleNamespace(marathon=None, cluster=None, resolve_task_address=str)
     tracker = tracking.DeploymentTracker(connection, print, tracking.WaitOptions(), risks=list_data_risks(verdict))
     tracker.last = tracking.Snapshot(
-        {"/web": SimpleNamespace(id="/web", addresses=(), crash_loop=None, desired_instances=1)}
+        {"/web": SimpleNamespace(id="/web", addresses=(), crash_loop=None, desired_instances=1, diagnosis=None)}
     )
     tracker.report(["/web"], tracking.Reached.DEPLOYED)
     assert [warning.code for warning in tracker.conclude()[0].access.warnings] == ["unpinned-host-path"]
