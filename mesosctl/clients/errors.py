@@ -83,10 +83,11 @@ def make_marathon_error(
         return NotFound(message, where=where, fix=None if body else "is it a Marathon? Check --marathon")
     if answer.status == 405:
         return NoSuchMethod(f"{message} (status 405)", where=where)
+    # The leader itself has answered, so asking through another Marathon would only wait for the agent again.
+    if answer.status == 502 and body.get("agent"):
+        return MarathonError(message, where=where, fix="`mesosctl doctor` says what is wrong with that agent")
     if answer.status in RETRY_STATUSES:
-        return Unavailable(
-            message, where=where, fix="try again; if no leader is elected soon, mesosctl doctor says why"
-        )
+        return Unavailable(message, where=where, fix="try again; if it keeps failing, mesosctl doctor says why")
     return MarathonError(f"{message} (status {answer.status})", where=where)
 
 

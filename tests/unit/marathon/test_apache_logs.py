@@ -12,6 +12,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer, make_mocked_request
 from msgspec.structs import replace
 
+from mesosctl.clients.errors import Unavailable, make_marathon_error
 from mesosctl.runtime.marathon.api import logs
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
@@ -104,3 +105,12 @@ def test_a_file_that_does_not_exist_yet_is_empty(read):
 def test_a_fault_is_never_an_empty_log(read, fault, message):
     with pytest.raises(ApiError, match=message):
         read("tail=1", **fault)
+
+
+def test_an_unreachable_agent_is_not_mistaken_for_an_election(read):
+    with pytest.raises(ApiError) as raised:
+        read("tail=1", agent_runs=False)
+    error = make_marathon_error(SimpleNamespace(status=raised.value.status, json=raised.value.body), "m1")
+    assert not isinstance(error, Unavailable)
+    assert "on h1" in error.what
+    assert "that agent" in error.fix

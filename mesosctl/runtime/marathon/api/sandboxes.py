@@ -219,7 +219,7 @@ def _make_read_error(host: str, status: int, reason: str) -> ApiError:
     # Marathon.
     if status in (401, 403):
         return ApiError(403, f"Mesos does not let this login read the sandboxes on {host}")
-    return ApiError(502, f"Cannot read the log on {host}: {reason or f'status {status}'}")
+    return ApiError(502, f"Cannot read the log on {host}: {reason or f'status {status}'}", agent=host)
 
 
 @asynccontextmanager
