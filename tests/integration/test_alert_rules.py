@@ -258,13 +258,16 @@ def test_second_memory_kill_fires_although_hours_and_hosts_apart(rules: Rules) -
     ("days", "severity", "left"),
     [(30, "", ""), (20.5, "warning", "20 days left"), (3.5, "critical", "3 days left"), (-2, "critical", "expired")],
 )
+@pytest.mark.parametrize("source", ["file", "acme"])
 def test_certificate_of_the_ingress_fires_once_for_all_hosts(
-    rules: Rules, days: float, severity: str, left: str
+    rules: Rules, source: str, days: float, severity: str, left: str
 ) -> None:
-    expiry = 'mesos_ingress_certificate_expiry_timestamp_seconds{{cluster="c",host="{}",name="a.example"}}'
-    series = {expiry.format(host): f"{days * 86400}+0x3 stale" for host in ("m1", "m2")}
+    expiry = 'mesos_ingress_certificate_expiry_timestamp_seconds{{cluster="c",host="{}",name="a.example",source="{}"}}'
+    series = {expiry.format(host, source): f"{days * 86400}+0x3 stale" for host in ("m1", "m2")}
     advice = "renew it if it is in ingress.certificates, and run mesosctl bootstrap"
-    labels = {"cluster": "c", "name": "a.example", "severity": severity}
+    if source == "acme":
+        advice = "mesosctl doctor"
+    labels = {"cluster": "c", "name": "a.example", "source": source, "severity": severity}
     firing = [(labels, f"The ingress's certificate for a.example has {left}. Next: {advice}")]
     rules.check(series, "IngressCertificateExpiresSoon", {"1m": firing if severity == "warning" else []})
     rules.check(series, "IngressCertificateExpiring", {"1m": firing if severity == "critical" else []})

@@ -98,7 +98,7 @@ class IngressController:
         self._applied: ProxyPlan | None = None
         """The plan that HAProxy loaded last, with the slots as they are now."""
         self._health = HealthUrl(self._settings.run_dir, self._haproxy, self._feed, lambda: self._applied)
-        self._metrics = IngressMetrics(self._settings.run_dir, self._haproxy, lambda: self._applied)
+        self._metrics = IngressMetrics(self._settings.run_dir, self._haproxy, self._renewal, lambda: self._applied)
 
         self._hosts_to_retest: set[str] = set()
         """The host names that a reload may have affected, and that must be tested again."""

@@ -10,7 +10,7 @@ import asyncio
 import socket
 import time
 from collections import Counter, deque
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
@@ -18,6 +18,7 @@ import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.haproxy import Haproxy
+from mesosctl.runtime.ingress.acme.renewal import CertificateRenewal
 from mesosctl.runtime.ingress.exporter import (
     SLOW,
     SLOW_SECONDS,
@@ -83,9 +84,12 @@ class RequestCounts:
 class IngressMetrics:
     """Reads HAProxy's counters regularly, and keeps the two files up to date."""
 
-    def __init__(self, run_dir: str, haproxy: Haproxy, get_plan: Callable[[], ProxyPlan | None]) -> None:
+    def __init__(
+        self, run_dir: str, haproxy: Haproxy, renewal: CertificateRenewal, get_plan: Callable[[], ProxyPlan | None]
+    ) -> None:
         self._run_dir = run_dir
         self._haproxy = haproxy
+        self._renewal = renewal
         self._get_plan = get_plan
         self._counts = RequestCounts(time.monotonic())
         self._reading = asyncio.Lock()
@@ -128,7 +132,10 @@ class IngressMetrics:
         periods = [self._counts.summarize(seconds, time.monotonic()) for seconds in _PERIOD_SECONDS]
         files = {Path(self._run_dir, REQUESTS_FILE): msgspec.json.encode(periods) + b"\n"}
         if metrics_file := plan.settings.policy.metrics_file:
-            files[Path(metrics_file)] = _format_metrics(self._counts, plan).encode()
+            metrics = Exposition()
+            _add_requests(metrics, self._counts, plan)
+            add_expiries(metrics, plan.settings.certificates, self._renewal)
+            files[Path(metrics_file)] = metrics.text().encode()
         return files
 
     def _replace_files(self, files: Mapping[Path, bytes]) -> None:
@@ -143,9 +150,8 @@ class IngressMetrics:
                     self._written[path] = files[path]
 
 
-def _format_metrics(counts: RequestCounts, plan: ProxyPlan) -> str:
-    """Return the metrics of the apps and of the certificate files, in Prometheus' text format."""
-    metrics = Exposition()
+def _add_requests(metrics: Exposition, counts: RequestCounts, plan: ProxyPlan) -> None:
+    """Add the responses and the response times of each app."""
     for app, totals in counts.totals.items():
         for code in STATUS_CLASSES:
             labels = {"id": app, "code": code}
@@ -160,10 +166,14 @@ def _format_metrics(counts: RequestCounts, plan: ProxyPlan) -> str:
             labels = {"id": backend.route.app, "port_index": str(backend.route.index)}
             metrics.add("mesos_ingress_response_time_average_seconds", seconds, "gauge", about, labels)
 
+
+def add_expiries(metrics: Exposition, paths: Iterable[str], renewal: CertificateRenewal) -> None:
+    """Add the expiry of each certificate file, and of each ACME certificate whose renewal is overdue."""
+    metric, about = "mesos_ingress_certificate_expiry_timestamp_seconds", "When a certificate of the ingress expires"
     # The plan's own certificates would not do, because they lack an expired one that has a substitute.
-    about = "When a certificate of the ingress expires"
-    for certificate in read_certificates(plan.settings.certificates, troubles=[]):
+    for certificate in read_certificates(paths, troubles=[]):
         file = Path(certificate.source).name
-        labels = {"file": file, "name": next(iter(certificate.names), file)}
-        metrics.add("mesos_ingress_certificate_expiry_timestamp_seconds", certificate.ends, "gauge", about, labels)
-    return metrics.text()
+        labels = {"source": "file", "file": file, "name": next(iter(certificate.names), file)}
+        metrics.add(metric, certificate.ends, "gauge", about, labels)
+    for name, until in renewal.list_overdue().items():
+        metrics.add(metric, until, "gauge", about, {"source": "acme", "file": "", "name": name})

@@ -18,7 +18,9 @@ from mesosctl.resources.types import Packages
 from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError, may_repeat, parse_failure
 from mesosctl.runtime.ingress.acme.renewal import DAY, HOUR, MINUTE, CertificateRenewal
+from mesosctl.runtime.ingress.metrics import add_expiries
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
+from mesosctl.runtime.prometheus import Exposition
 from mesosctl.security import certificates, vault
 from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.names import service as names_service
@@ -83,6 +85,29 @@ def test_a_certificate_is_renewed_after_two_thirds_of_its_life_and_not_by_a_rest
     assert host.after(LIFETIME * 2 / 3 - 2 * DAY) == []
     assert host.after(2 * DAY) == [SHOP]
     assert host.after(DAY) == []
+
+
+def test_the_expiry_is_a_metric_while_the_renewal_does_not_start_or_fails(host):
+    def is_exported():
+        metrics = Exposition()
+        add_expiries(metrics, (), host.renewal)
+        return f'name="{SHOP}"' in metrics.text()
+
+    host.after(0)
+    host.now += LIFETIME * 0.7
+    assert not is_exported()
+    host.now += LIFETIME * 0.1
+    assert is_exported()
+
+    host.errors[SHOP] = OrderError("validation", "no route")
+    host.restart()
+    assert host.after(LIFETIME) == [SHOP]
+    assert is_exported()
+    assert host.after(0, names=()) == []
+    assert not is_exported()
+    host.errors.clear()
+    assert host.after(DAY) == [SHOP]
+    assert not is_exported()
 
 
 def test_failures_stay_below_five_an_hour_across_restarts(host):

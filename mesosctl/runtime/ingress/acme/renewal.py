@@ -184,6 +184,18 @@ class CertificateRenewal:
         records = {name: self._get_record(name) for name in self._names}
         return {name: record.reason[:_MAX_REPORTED_CHARACTERS] for name, record in records.items() if record.failure}
 
+    def list_overdue(self) -> dict[str, float]:
+        """Return when each certificate expires that should have been renewed by now, by host name.
+
+        Renewal may take a quarter of the time until the expiry. A fixed period would not suit short-lived certificates.
+        """
+        overdue = {}
+        for name in self._names:
+            record = self._get_record(name)
+            if record.chain and self._clock() > record.renew_at + (record.until - record.renew_at) / 4:
+                overdue[name] = record.until
+        return overdue
+
     def _get_record(self, name: str) -> CertificateRecord:
         return self._records.get(name) or CertificateRecord()
 
