@@ -89,16 +89,7 @@ def logs(
       mesosctl app logs web --follow --tail 20
       mesosctl app logs web --since 1h --until 30m --timestamps
     """
-    if name and stderr:
-        raise UsageError("--file and --stderr cannot be combined")
-
-    if name:
-        file_names: Sequence[str] = [name]
-    elif stderr:
-        file_names = ["stderr"]
-    else:
-        file_names = STREAMS
-
+    file_names = _choose_files(name, stderr=stderr)
     has_period = bool(since or until)
     if lines is None and not has_period:
         lines = DEFAULT_LINES
@@ -135,6 +126,14 @@ def _explain_silence(connection: ClusterConnection, id: str) -> None:
             text += "\n  Or change only the running app; the next `app apply` of its file removes the variable again:"
             text += format_snippet([command])
     echo(text, wrap=True, escape=True, err=True)
+
+
+def _choose_files(name: str | None, *, stderr: bool) -> Sequence[str]:
+    if name and stderr:
+        raise UsageError("--file and --stderr cannot be combined")
+    if name:
+        return [name]
+    return ["stderr"] if stderr else STREAMS
 
 
 def _print_lines(items: Iterable[LogItem]) -> None:

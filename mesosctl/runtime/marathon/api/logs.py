@@ -11,7 +11,7 @@ from __future__ import annotations
 import codecs
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 from aiohttp import hdrs, web
@@ -62,23 +62,7 @@ class Logs:
 
         With `?position=`, the response has a `LogPage` instead, unless the agent has no pages.
         """
-        context = self._context
-        file_name = request.query.get("file", STREAMS[0])
-        if not _FILE_NAME.fullmatch(file_name):
-            raise ValidationError(Violation("/file", "must be one of stdout, stderr, or a rotated file like stdout.1"))
-        page_query = _read_page_query(request)
-
-        offset = read_query_number(request, "offset", default=0)
-        tail_lines = read_query_number(request, "tail", default=-1)
-        wants_tail = tail_lines >= 0
-        default_length = MAX_BYTES if wants_tail else _DEFAULT_BYTES
-        length = min(read_query_number(request, "length", default_length), MAX_BYTES)
-        if wants_tail and "offset" in request.query:
-            raise ValidationError(Violation("/tail", "cannot be combined with offset"))
-        with_executor = read_query_flag(request, "executor", default=True)
-        if not wants_tail and not with_executor:
-            raise ValidationError(Violation("/executor", "can be false only with tail"))
-
+        context, query = self._context, _parse_query(request)
         source, ended = _select_source(context.marathon, request)
         # The path of a sandbox contains the framework id.
         framework_id = context.archive.framework_id
@@ -93,42 +77,69 @@ class Logs:
             authorization,
             framework_id,
             source,
-            file_name,
+            query.file_name,
             asks_agent=context.flags.apache_mesos,
-            page_query=page_query,
+            page_query=query.page,
         ) as file:
-            if file is None and ended and file_name in STREAMS:
+            if file is None and ended and query.file_name in STREAMS:
                 raise ApiError(404, f"The sandbox of {source.task_id} is no longer available on {source.host}")
-            if page_query and (page := file.page if file else LogPage()):
-                return make_json_response(request, _render_source(source, ended) | {"file": file_name, "page": page})
-            if file is None:  # the task is still staging, or has no such rotated file
-                offset, size, data = 0, 0, b""
-            elif wants_tail:
-                # If the executor's lines will be removed, read further back, so that enough lines of the task remain.
-                lines_to_read = tail_lines if with_executor else max(tail_lines, SEARCHED_LINES)
-                size = file.size
-                data = await _read_tail(file, lines_to_read, length)
-                offset = size - len(data)
-            else:
-                size = file.size
-                offset = min(offset, size)
-                data = await file.read(offset, min(offset + length, size))
+            page = file.page if file else LogPage()
+            part = {"page": page} if query.page and page else await _read_excerpt(file, query, ended=ended)
+        return make_json_response(request, _render_source(source, ended) | {"file": query.file_name} | part)
 
-        # The data may end in the middle of a UTF-8 character. Leave that character for the next request, unless this is
-        # the end of a file that no longer grows.
-        is_final = (ended or file_name not in STREAMS) and offset + len(data) == size
-        text, decoded_bytes = codecs.utf_8_decode(data, "replace", is_final)
-        if not with_executor:
-            text = _keep_last_task_lines(text, tail_lines)
 
-        excerpt = {
-            "file": file_name,
-            "offset": offset,
-            "nextOffset": offset + decoded_bytes,
-            "size": size,
-            "data": text,
-        }
-        return make_json_response(request, _render_source(source, ended) | excerpt)
+class _Query(NamedTuple):
+    """The part of a log that a request asks for."""
+
+    file_name: str
+    page: dict[str, str]
+    offset: int
+    tail_lines: int
+    """Negative if no tail is wanted."""
+    length: int
+    with_executor: bool
+
+
+def _parse_query(request: web.Request) -> _Query:
+    file_name = request.query.get("file", STREAMS[0])
+    if not _FILE_NAME.fullmatch(file_name):
+        raise ValidationError(Violation("/file", "must be one of stdout, stderr, or a rotated file like stdout.1"))
+    page = _read_page_query(request)
+
+    offset = read_query_number(request, "offset", default=0)
+    tail_lines = read_query_number(request, "tail", default=-1)
+    wants_tail = tail_lines >= 0
+    default_length = MAX_BYTES if wants_tail else _DEFAULT_BYTES
+    length = min(read_query_number(request, "length", default_length), MAX_BYTES)
+    if wants_tail and "offset" in request.query:
+        raise ValidationError(Violation("/tail", "cannot be combined with offset"))
+    with_executor = read_query_flag(request, "executor", default=True)
+    if not wants_tail and not with_executor:
+        raise ValidationError(Violation("/executor", "can be false only with tail"))
+    return _Query(file_name, page, offset, tail_lines, length, with_executor)
+
+
+async def _read_excerpt(file: SandboxFile | None, query: _Query, *, ended: bool) -> dict[str, Any]:
+    """Return the wanted text of a file and its offsets, as fields of the response."""
+    size = file.size if file else 0
+    if file is None:  # the task is still staging, or has no such rotated file
+        offset, data = 0, b""
+    elif query.tail_lines >= 0:
+        # If the executor's lines will be removed, read further back, so that enough lines of the task remain.
+        lines_to_read = query.tail_lines if query.with_executor else max(query.tail_lines, SEARCHED_LINES)
+        data = await _read_tail(file, lines_to_read, query.length)
+        offset = size - len(data)
+    else:
+        offset = min(query.offset, size)
+        data = await file.read(offset, min(offset + query.length, size))
+
+    # The data may end in the middle of a UTF-8 character. Leave that character for the next request, unless this is
+    # the end of a file that no longer grows.
+    is_final = (ended or query.file_name not in STREAMS) and offset + len(data) == size
+    text, decoded_bytes = codecs.utf_8_decode(data, "replace", is_final)
+    if not query.with_executor:
+        text = _keep_last_task_lines(text, query.tail_lines)
+    return {"offset": offset, "nextOffset": offset + decoded_bytes, "size": size, "data": text}
 
 
 def _read_page_query(request: web.Request) -> dict[str, str]:
