@@ -173,14 +173,18 @@ class Trash:
         self._cluster = cluster
         self._connect = connect
 
-    def holdings(self, hosts: Sequence[Host] | None = None, *, measure: bool = False) -> list[Holdings]:
+    def holdings(
+        self, hosts: Sequence[Host] | None = None, *, measure: bool = False, quick: bool = False
+    ) -> list[Holdings]:
         """Return what is on each agent among `hosts`, by default on all agents.
 
-        With `measure`, the agents also report how much of each volume is used.
+        With `measure`, the agents also report how much of each volume is used. With `quick` as well, they look only at
+        a limited number of files, so a size may be too low or missing.
         """
+        query = f"?measure={'quick' if quick else 'true'}" if measure else ""
         reports = ask_agents(self._cluster, self._connect, hosts)
         with ThreadPoolExecutor(PARALLEL) as pool:
-            return list(pool.map(lambda report: self._fetch_details(report, measure), reports))
+            return list(pool.map(lambda report: self._fetch_details(report, query), reports))
 
     def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
         """Return the tasks and live volumes of these apps and pods, for each agent.
@@ -251,7 +255,7 @@ class Trash:
         }
         return [replace(agent, trash=()) for agent in holdings.values()]
 
-    def _fetch_details(self, report: AgentReport, measure: bool) -> Holdings:
+    def _fetch_details(self, report: AgentReport, query: str) -> Holdings:
         """Extend the basic `report` from an agent's `/state` with the details of the volumes, and with the trash.
 
         An agent without a trash cannot report these details. A failure is not raised, but returned in the field
@@ -267,7 +271,7 @@ class Trash:
             return self._fill_in_used_by(basic) if basic.volumes and basic.tasks else basic
 
         try:
-            listing = self._request(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
+            listing = self._request(report.host, "GET", f"/volumes{query}")
         # An agent from an old release of mesosctl has no trash, and therefore lacks this route.
         except NotFoundOnAgent:
             return basic

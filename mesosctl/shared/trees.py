@@ -16,6 +16,7 @@ import stat
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -91,11 +92,14 @@ def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Colle
             _close(level)
 
 
-def measure_tree(root: Path | str) -> Amount:
-    """Return the bytes and inodes that the contents of a directory take up. Hard links count once. Raises OSError."""
+def measure_tree(root: Path | str, max_entries: int | None = None) -> Amount:
+    """Return the bytes and inodes that the contents of a directory take up. Hard links count once. Raises OSError.
+
+    With `max_entries`, the result may be too low.
+    """
     size = inodes = 0
     seen_hard_links: set[tuple[int, int]] = set()
-    for entry in walk_tree(root, on_error=lambda error: None):
+    for entry in islice(walk_tree(root, on_error=lambda error: None), max_entries):
         if not entry.is_directory:
             identity = entry.status.st_dev, entry.status.st_ino
             if identity in seen_hard_links:

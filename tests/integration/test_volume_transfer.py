@@ -19,7 +19,7 @@ import pytest
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.inspection.doctor import orphaned_volumes
+from mesosctl.inspection.doctor import volume_findings
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.operations.storage import volume_file
 from mesosctl.operations.storage.volume_data import copy_volume, fill_volume
@@ -179,11 +179,27 @@ def orphan_all_volumes(store: Store) -> None:
     store.marathon.until(lambda: store.marathon.get("/v2/info").json["frameworkId"])
 
 
+def examine_volumes(store: Store) -> volume_findings.VolumeFindings:
+    facts = {"h1": replace(make_typical_facts("debian"), mesos=MesosFacts(volume_paths=("some",)))}
+    return volume_findings.examine_volumes(store.context.cluster, facts, ClusterStatus(hosts=()))
+
+
 def orphans_by_doctor(store: Store) -> tuple[list[str], list[str]]:
     """The apps whose orphaned volumes are causes, and those that are warnings."""
-    facts = {"h1": replace(make_typical_facts("debian"), mesos=MesosFacts(volume_paths=("some",)))}
-    found = orphaned_volumes.find_orphans(store.context.cluster, facts, ClusterStatus(hosts=()))
+    found = examine_volumes(store)
     return [volume.app for volume in found.still_needed], [volume.app for volume in found.left_over]
+
+
+def test_doctor_warns_while_a_volume_is_larger_than_its_size(store: Store) -> None:
+    volume = store.volumes("/idle")[0]
+    ballast = Path(volume.path, "ballast")
+    ballast.write_bytes(os.urandom(int(volume.megabytes + 1) * 2**20))
+    (warning,) = store.marathon.until(lambda: examine_volumes(store).list_warnings())
+    assert (warning.id, warning.hosts) == ("volume-size", ("h1",))
+    assert "of /idle" in warning.text
+
+    ballast.unlink()
+    assert volume.id not in {large.id for large in examine_volumes(store).over_size}
 
 
 @pytest.mark.slow

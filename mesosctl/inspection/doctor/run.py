@@ -26,9 +26,9 @@ from mesosctl.inspection.doctor import (
     empty_volumes,
     largest_volumes,
     lost_agents,
-    orphaned_volumes,
     overdue_backup,
     silent_faults,
+    volume_findings,
     work_causes,
 )
 from mesosctl.inspection.doctor.causes import (
@@ -126,7 +126,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     ]
 
     # These questions to Marathon and the master depend on nothing below, so their round trips overlap with the probes.
-    orphan_search = run_in_background(partial(orphaned_volumes.find_orphans, cluster, dict(run.facts), status))
+    volume_search = run_in_background(partial(volume_findings.examine_volumes, cluster, dict(run.facts), status))
     lost_volume_warnings = run_in_background(partial(empty_volumes.find_warnings, cluster, status))
     # Warn about apps that depend on a single host. That needs answers from Marathon and the master, and a complete list
     # of agents. So do it only if the status is "green", which means that `mesosctl status` finds nothing wrong.
@@ -170,8 +170,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
         causes += work_causes.find_cut_off_agents(status, _list_affected_hostnames(cluster, causes))
 
     # Report persistent volumes that belong to a former Marathon, so that no app instance will get them again.
-    orphans = orphan_search.result()
-    causes += orphans.list_causes()
+    volumes = volume_search.result()
+    causes += volumes.list_causes()
     # Report stuck apps only if nothing else is broken, because any other cause may be why the apps are stuck. A
     # certificate that expires soon has not broken anything yet.
     if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
@@ -208,7 +208,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         probes=tuple(probes),
         client_probes=client_results,
         old_proxy_tasks=proxy_processes.find_tasks_with_old_proxy(cluster, agent_proxy_settings),
-        warnings=[*warnings, *orphans.list_warnings()],
+        warnings=[*warnings, *volumes.list_warnings()],
         overloaded=find_overloaded(run.facts),
     )
 

@@ -165,6 +165,13 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "volume-size",
+        meaning="A persistent volume holds more than its size, and so uses space that other apps may reserve. "
+        "`mesosctl doctor` looks at only 20,000 files on each agent, whereas `mesosctl volume list` measures all.",
+        advice="Delete data, or raise `persistent.size` in the app's file and run `mesosctl app apply`.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "backup-overdue",
         meaning="No complete backup was made as recently as `backups.every` demands. Partial backups do not count.",
         advice="Run your [scheduled backup](../recovery.md#back-up-every-night) by hand, and read its messages.",

@@ -46,6 +46,9 @@ Json = dict[str, Any]
 T = TypeVar("T")
 _DISK_WORK_TIMEOUT_SECONDS = 20.0
 """How long a request waits for measuring or deleting data. Sizes that are not known by then are left out."""
+_QUICK_SECONDS = 1.0
+_QUICK_FILES = 20_000
+"""How many files a quick measurement looks at, in all volumes together."""
 
 
 class Purge(msgspec.Struct, forbid_unknown_fields=True):
@@ -96,7 +99,7 @@ class VolumeApi:
         """Return the volumes, the entries of the trash, and the entries that were deleted early to free disk space.
 
         The lists contain only items whose role the caller may view. With `measure=true`, the size of each volume and
-        entry is measured too.
+        entry is measured too. `measure=quick` skips the trash, and gives too low a size for a volume with many files.
         """
         permit = permit_of(request)
         volumes = [volume for volume in self._list_volumes() if permit.allows("view_roles", role_of(volume))]
@@ -108,17 +111,10 @@ class VolumeApi:
         live = [self._existing_volume_view(volume) for volume in volumes]
         trashed = [self._entry_view(trash_entry) for trash_entry in entries]
         sizes: dict[str, int] = {}
-
-        def measure() -> None:
-            for entry in entries:
-                sizes[str(entry.path)] = entry.measure_size().bytes
-            for view in live:
-                with suppress(OSError):
-                    sizes[view["path"]] = measure_tree(Path(view["path"]).resolve()).bytes
-
         if request.query.get("measure") == "true":
-            with suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.to_thread(measure), _DISK_WORK_TIMEOUT_SECONDS)
+            sizes = await _measure_sizes(live, entries, _DISK_WORK_TIMEOUT_SECONDS)
+        elif request.query.get("measure") == "quick" and live:
+            sizes = await _measure_sizes(live, [], _QUICK_SECONDS, max_files=_QUICK_FILES // len(live))
         for view in (*live, *trashed):
             view["used_bytes"] = sizes.get(view["path"])
 
@@ -355,3 +351,21 @@ def _reporting_failure() -> Iterator[None]:
         yield
     except OSError as error:
         raise Refusal(500, str(error)) from None
+
+
+async def _measure_sizes(
+    live: list[Json], trash: list[Entry], seconds: float, max_files: int | None = None
+) -> dict[str, int]:
+    """Return the used bytes of volumes and trash entries by path, as far as they are known after `seconds`."""
+    sizes = {}
+
+    def measure() -> None:
+        for entry in trash:
+            sizes[str(entry.path)] = entry.measure_size().bytes
+        for view in live:
+            with suppress(OSError):
+                sizes[view["path"]] = measure_tree(Path(view["path"]).resolve(), max_files).bytes
+
+    with suppress(TimeoutError):
+        await asyncio.wait_for(asyncio.to_thread(measure), seconds)
+    return sizes

@@ -492,6 +492,22 @@ def test_wrong_requests_change_nothing(tmp_path: Path) -> None:
     with_routes(tmp_path, check)
 
 
+def test_a_quick_measurement_skips_the_trash_and_stops_early(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesosctl.runtime.agent.volume_api._QUICK_FILES", 5)
+    monkeypatch.setattr("mesosctl.runtime.agent.volume_api._QUICK_SECONDS", 60)
+
+    async def check(routes: Routes) -> None:
+        _, listing = await routes.ask("/volumes")
+        for number in range(20):
+            Path(listing["volumes"][0]["path"], f"part{number}").write_bytes(b"x" * 8192)
+        _, quick = await routes.ask("/volumes?measure=quick")
+        _, whole = await routes.ask("/volumes?measure=true")
+        assert 0 < quick["volumes"][0]["used_bytes"] < whole["volumes"][0]["used_bytes"] / 2
+        assert quick["trash"][0]["used_bytes"] is None
+
+    with_routes(tmp_path, check)
+
+
 def test_only_permitted_operators_see_and_change_the_trash(tmp_path: Path) -> None:
     async def check(routes: Routes) -> None:
         executor = f"Bearer {TOKENS.issue_token('framework', 'executor', 'container')}"
