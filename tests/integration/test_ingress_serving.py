@@ -231,7 +231,7 @@ def test_requests_are_counted_across_reloads_and_the_bad_ones_are_logged(ingress
         'mesos_ingress_slow_responses_total{id="/polled"} 0',
     }
     eventually(lambda: file.exists() and expected <= set(file.read_text().splitlines()), explain=file.read_text)
-    assert 'expiry_timestamp_seconds{file="cluster.pem",name="*.example.com"}' in file.read_text()
+    assert 'expiry_timestamp_seconds{source="file",file="cluster.pem",name="*.example.com"}' in file.read_text()
     assert 'average_seconds{id="/shop/counted",port_index="0"} 0\n' not in file.read_text()
 
     log = (ingress.folder / "requests.log").read_text().splitlines()
