@@ -251,6 +251,7 @@ def test_second_memory_kill_fires_although_hours_and_hosts_apart(rules: Rules) -
     # The first agent restarts after its kill.
     series = {kills.format("a1"): "0 1x99 0x400", kills.format("a2"): "_x2 0x477 1x20"}
     summary = "/web was repeatedly killed for exceeding its memory in the last 6 hours. Next: mesosctl app history /web"
+    summary += ", or app logs for child processes"
     rules.check(series, "AppOutOfMemory", {"1m": [], "119m": [], "121m": of_web(summary, "warning")})
 
 

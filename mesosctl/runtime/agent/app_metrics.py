@@ -38,6 +38,7 @@ class _Instance:
     cpu_seconds: float = 0
     cpus: float = 0
     memory: int = 0
+    memory_kills: int = 0
 
     def update(self, cpu_seconds: float, memory: int, now: float) -> None:
         if now > self.measured_at:
@@ -77,6 +78,8 @@ class AppMetrics:
         self._instances = {id: instance for id, instance in self._instances.items() if id in running}
         await asyncio.gather(*(self._add_instance(running[id]) for id in running.keys() - self._instances.keys()))
         await asyncio.to_thread(_read_meters, list(self._instances.values()), now)
+        for instance in self._instances.values():
+            self._registry.note_memory_kills(instance.executor, instance.memory_kills)
 
         unmetered = [instance.executor for instance in self._instances.values() if not instance.meter]
         usage = await self._usage(unmetered) if unmetered else {}
@@ -101,6 +104,7 @@ def _read_meters(instances: Sequence[_Instance], now: float) -> None:
         if instance.meter:
             with suppress(OSError):  # the container has just exited
                 instance.update(instance.meter.read_cpu_seconds(), instance.meter.read_memory(), now)
+                instance.memory_kills = instance.meter.read_memory_kills()
 
 
 def _format_metrics(all_instances: Sequence[_Instance], kills: Mapping[str, int]) -> str:
@@ -118,7 +122,7 @@ def _format_metrics(all_instances: Sequence[_Instance], kills: Mapping[str, int]
         ):
             metrics.add(f"mesos_app_{name}", value, "gauge", about, {"id": app})
 
-    about = "Instances that were killed for exceeding their memory limit"
+    about = "Instances or their child processes that were killed for exceeding their memory limit"
     for app in {*by_app, *kills}:
         metrics.add("mesos_app_memory_kills_total", kills.get(app, 0), "counter", about, {"id": app})
     return metrics.text()

@@ -156,7 +156,7 @@ class ExecutorRecord:
     """The image that was chosen for a moving tag. It is reported in the statuses of the running task."""
     ending: Ending | None = None
     """Why the container is being destroyed, if that is known."""
-    has_exceeded_memory: bool = False
+    counted_memory_kills: int = 0
 
     @property
     def id(self) -> str:

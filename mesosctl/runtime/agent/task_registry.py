@@ -188,17 +188,17 @@ class TaskRegistry:
             executor.terminated[task.id] = task
             self.counters[status.state.lower().replace("task_", "tasks_")] += 1  # such as `tasks_failed`
             if status.reason is TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY:
-                self._note_memory_kill(executor)
+                self.note_memory_kills(executor, total=1)
 
-    def _note_memory_kill(self, executor: ExecutorRecord) -> None:
-        # All tasks of a pod may report the same kill.
-        if not executor.has_exceeded_memory and (app := app_of(executor)):
-            executor.has_exceeded_memory = True
-            count = self.count_memory_kills().get(app, 0) + 1
+    def note_memory_kills(self, executor: ExecutorRecord, total: int) -> None:
+        """Count those of a container's kills that are new. Its cgroup and each of its tasks may report the same one."""
+        if total > executor.counted_memory_kills and (app := app_of(executor)):
+            count = self.count_memory_kills().get(app, 0) + total - executor.counted_memory_kills
+            executor.counted_memory_kills = total
             self._memory_kills[app] = (count, self._clock.monotonic())
 
     def count_memory_kills(self) -> dict[str, int]:
-        """Return how many instances of each app were killed for their memory, and forget apps without recent kills."""
+        """Return how many processes of each app were killed for their memory, and forget apps without recent kills."""
         oldest = self._clock.monotonic() - _KILL_COUNT_SECONDS
         self._memory_kills = {app: (count, last) for app, (count, last) in self._memory_kills.items() if last > oldest}
         return {app: count for app, (count, _) in self._memory_kills.items()}

@@ -84,6 +84,7 @@ class GroupMeter:
         self._is_v1 = (cpu / "cpuacct.usage").exists()
         self._cpu_file = f"{cpu}/cpuacct.usage" if self._is_v1 else f"{cpu}/cpu.stat"
         self._memory_file = f"{memory}/memory.stat"
+        self._events_file = f"{memory}/memory.oom_control" if self._is_v1 else f"{memory}/memory.events"
         self._swap_file = f"{memory}/memory.swap.current" if (memory / "memory.swap.current").exists() else ""
         # In cgroup v2, the group also exists if its memory is not accounted.
         self.read_memory()
@@ -104,6 +105,11 @@ class GroupMeter:
         pattern = _MEMORY_V1 if self._is_v1 else _MEMORY_V2
         swap = int(_read_small_file(self._swap_file)) if self._swap_file else 0
         return swap + sum(map(int, pattern.findall(b"\n" + _read_small_file(self._memory_file))))
+
+    def read_memory_kills(self) -> int:
+        """Return how many processes the kernel has killed. A Docker container outlives its child processes."""
+        match = re.search(rb"\noom_kill (\d+)", _read_small_file(self._events_file))
+        return int(match[1]) if match else 0
 
 
 def _read_small_file(path: str) -> bytes:

@@ -88,3 +88,22 @@ def test_meter_leaves_out_the_page_cache(tmp_path, monkeypatch, files):
     monkeypatch.setattr(control_groups, "find_container_group", lambda *arguments: tmp_path)
     meter = control_groups.GroupMeter(NO_PROCESS, "container")
     assert (meter.read_cpu_seconds(), meter.read_memory()) == (1.5, 123)
+
+
+@pytest.mark.parametrize(("files", "events"), [(V1, "memory.oom_control"), (V2, "memory.events")])
+def test_each_kill_of_a_child_process_counts_once(tmp_path, monkeypatch, files, events):
+    for name, content in files.items():
+        (tmp_path / name).write_text(content)
+    monkeypatch.setattr(control_groups, "find_container_group", lambda *arguments: tmp_path)
+    monkeypatch.setattr(control_groups.GroupMeter, "for_docker", lambda pid: control_groups.GroupMeter(pid, "c"))
+    agent = ScrapedAgent()
+    agent.start("web.1")
+    for kills in (0, 1, 1, 3):
+        (tmp_path / events).write_text(f"oom_kill_disable 0\noom 9\noom_kill {kills}\n")
+        agent.clock.advance(60)
+        assert agent.scrape()["memory_kills_total"] == str(kills)
+
+    agent.exceeded = Ending(TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY, "Memory limit exceeded")
+    agent.update("web.1", TaskState.TASK_FAILED)
+    agent.exit()
+    assert agent.scrape() == {"memory_kills_total": "3"}
