@@ -238,6 +238,11 @@ def test_requests_are_counted_across_reloads_and_the_bad_ones_are_logged(ingress
     logged = [line.partition('"GET ')[2] for line in log if "shop_counted:0" in line]
     assert logged == [f'{path} HTTP/1.1" instance=127.0.0.1:{task.server_port}' for path in ["/error"] * 3 + ["/slow"]]
 
+    for _ in range(5):
+        ingress.ask("counted.example.com", "/error")
+    eventually(lambda: "requests got a server error" in str(ingress.problems("/shop/counted")))
+    assert not ingress.problems("/polled")
+
 
 # Certificates
 

@@ -12,7 +12,7 @@ import msgspec
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import plural
+from mesosctl.shared.marathon_model.answers.serving import describe_failing_requests
 from mesosctl.tasks.ingress.service import RUN_DIR, STATUS_FILE
 
 QUERY = f"""\
@@ -46,12 +46,10 @@ def find_warnings(answers: Mapping[str, PrintedValues]) -> list[Problem]:
 def _find_failing_apps(periods: tuple[_Period, ...]) -> Iterator[tuple[str, Problem]]:
     """Add up one period of all hosts, and yield each failing app with its warning."""
     seconds = max(period.seconds for period in periods)
-    duration = plural(seconds, "second") if seconds < 120 else plural(round(seconds / 60), "minute")
-
     for app in sorted({app for period in periods for app in period.failures}):
         requests = sum(period.requests.get(app, 0) for period in periods)
         failures = sum(period.failures.get(app, 0) for period in periods)
-        if failures > 1 and failures >= requests / 2:
-            text = f"{app}: {failures} of {requests} requests got a server error (5xx) in the last {duration}"
+        if message := describe_failing_requests(failures, requests, seconds):
+            text = f"{app}: {message}"
             fix = f"mesosctl app logs {app}; `mesosctl logs mesos-ingress` lists the requests and their instances"
             yield app, Problem("requests-failing", (), text, fix, title="requests fail", severity=Severity.WARNING)

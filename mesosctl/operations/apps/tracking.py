@@ -41,7 +41,7 @@ from mesosctl.operations.apps.events import (
     WatchEnded,
 )
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck, find_release_failure
-from mesosctl.shared.marathon_model.answers.status import AppWarning
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.frozen import frozen
@@ -363,6 +363,8 @@ class DeploymentTracker:
                 if target_state is Reached.ROLLED_BACK:
                     require_restored_build(self.connection.marathon, app.spec)
                 access = fetch_app_access(self.connection.marathon, self.connection.cluster, id)
+                # The failed requests of the last minute may be those that this release has just fixed.
+                warnings = [warning for warning in access.warnings if warning.code != WarningCode.REQUESTS_FAILING]
                 port_mistake = self._causes.examine_deployed_app(app) if self.ports.has_closed_port(id) else None
                 report = AppReport(
                     id=id,
@@ -370,7 +372,7 @@ class DeploymentTracker:
                     state=app,
                     addresses=self._list_addresses(app),
                     address_note=describe_public_endpoints(self.connection.cluster, self._list_addresses(app)),
-                    access=replace(access, warnings=(*access.warnings, *self._list_data_risk_warnings(id))),
+                    access=replace(access, warnings=(*warnings, *self._list_data_risk_warnings(id))),
                     doubts=(*self._describe_doubts(app, port_mistake), *access.no_response_warnings),
                     port_mistake=port_mistake,
                 )

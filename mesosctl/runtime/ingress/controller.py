@@ -306,6 +306,7 @@ class IngressController:
         self._findings.watch(
             plan, served, hosts_to_retest=hosts_to_retest, tasks_to_retest=await self._fetch_failed_tasks(plan)
         )
+        self._findings.failing_requests = self._metrics.describe_failing_apps()
 
         # A revision is Marathon's version stamp on a route, and a report tells Marathon which revisions are served.
         # There are no revisions if the routes were read from disk, or if Marathon is too old to accept reports.

@@ -31,6 +31,8 @@ class IngressFindings:
     """The tests of the served host names and tasks, and their current results."""
 
     def __init__(self, changed: asyncio.Event) -> None:
+        self.failing_requests: dict[str, str] = {}
+        """A message for each app whose clients mostly get errors."""
         self._served: ServedNames | None = None
         self._name_tests = BackgroundTests[ServedName, ProbeFailure](self._test_name, changed)
         self._task_tests = BackgroundTests[TaskContact, str](find_contact_error, changed)
@@ -109,6 +111,7 @@ class IngressFindings:
             uncertified=frozenset(_find_uncertified_names(plan)),
             certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
             failed_orders=failed_orders,
+            failing_requests=self.failing_requests,
             refusal=refusal[:_MAX_MESSAGE_CHARACTERS],
         )
 
@@ -136,6 +139,7 @@ class IngressFindings:
         # The plan's faults that have a host name all mean that the HTTP or HTTPS port is occupied. `list_host_troubles`
         # already reports an occupied port, so those faults are skipped here.
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
+        outages += [f"{app}: on {host}, {message}" for app, message in self.failing_requests.items()]
 
         other_problems = [f"{app}: {note}" for app, notes in plan.from_marathon.problems.items() for note in notes]
         return [*sorted(outages), *sorted(other_problems)]

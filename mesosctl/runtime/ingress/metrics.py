@@ -13,6 +13,7 @@ from collections import Counter, deque
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -30,6 +31,7 @@ from mesosctl.runtime.ingress.exporter import (
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.planner import read_certificates
 from mesosctl.runtime.prometheus import Exposition
+from mesosctl.shared.marathon_model.answers.serving import describe_failing_requests
 
 REQUESTS_FILE = "requests.json"
 _PERIOD_SECONDS = (300, 60)
@@ -67,7 +69,7 @@ class RequestCounts:
         while self._recent[0][0] <= now - max(_PERIOD_SECONDS):
             self._recent.popleft()
 
-    def summarize(self, seconds: int, now: float) -> dict[str, object]:
+    def summarize(self, seconds: int, now: float) -> dict[str, Any]:
         """Return each app's requests and failures in the last `seconds`, and how much of that time was observed."""
         requests, failures = Counter[str](), Counter[str]()
         for read_at, new_requests, new_failures in self._recent:
@@ -94,6 +96,15 @@ class IngressMetrics:
         self._counts = RequestCounts(time.monotonic())
         self._reading = asyncio.Lock()
         self._written: dict[Path, bytes] = {}
+
+    def describe_failing_apps(self) -> dict[str, str]:
+        """Return a message for each app whose requests have mostly failed in the shortest period."""
+        period = self._counts.summarize(min(_PERIOD_SECONDS), time.monotonic())
+        messages = {}
+        for app, failures in period["failures"].items():
+            if message := describe_failing_requests(failures, period["requests"][app], period["seconds"]):
+                messages[app] = message
+        return messages
 
     async def watch(self) -> None:
         try:

@@ -151,3 +151,13 @@ async def test_conditions_are_in_the_metrics(api: Api) -> None:
     metrics = (await api("GET", "/metrics/prometheus")).body.decode().splitlines()
     assert 'service_mesosphere_marathon_job_failing{id="shop.dump",reason="Cannot fetch"} 1' in metrics
     assert 'service_mesosphere_marathon_deploying{id="/a",kind="app"} 1' in metrics
+
+
+def test_failing_requests_are_a_warning_of_their_app_while_a_host_reports_them() -> None:
+    cluster = Cluster()
+    cluster.deploy(SHOP)
+    serving, app = cluster.marathon.serving, cluster.marathon.apps["/web"]
+    cluster.report("h2", failing_requests={"/web": "9 of 9 failed", "/other": "2 of 2 failed"})
+    assert [warning.message for warning in serving.find_warnings(app)] == ["at the ingress on h2, 9 of 9 failed"]
+    cluster.clock.advance(STALE_SECONDS + 1)
+    assert not list(serving.find_warnings(app))

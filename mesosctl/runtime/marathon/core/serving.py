@@ -140,7 +140,7 @@ class Serving:
     def find_warnings(self, app: RunSpec) -> Iterator[AppWarning]:
         """Yield warnings about problems that do not stop the app's URLs from being served.
 
-        There are four such problems. An order for a certificate has failed. A host name has no certificate. The ingress
+        An order for a certificate has failed. Requests get server errors. A host name has no certificate. The ingress
         can reach only some of the tasks. Or tasks listen only on a loopback address.
         """
         for message in self.describe_failed_orders(app):
@@ -150,6 +150,11 @@ class Serving:
         reports = [self._received[host].report for host in self._list_ingress_hosts() if self._is_fresh(host)]
         if not app_routes or not reports:
             return
+
+        for report in reports:
+            if failures := report.failing_requests.get(app.id):
+                message = f"at the ingress on {report.host}, {failures}"
+                yield AppWarning(code=WarningCode.REQUESTS_FAILING, message=message, fix=f"mesosctl app logs {app.id}")
 
         for port in self._list_ports(app_routes):
             for name in port.live.route.hosts:

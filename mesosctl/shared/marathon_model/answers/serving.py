@@ -110,6 +110,14 @@ class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     """
 
 
+def describe_failing_requests(failures: int, requests: int, seconds: int) -> str:
+    """Return a message if at least half of an app's requests in a period have failed, and more than one. Else ""."""
+    if failures < max(2, requests / 2):
+        return ""
+    duration = f"{seconds} seconds" if seconds < 120 else f"{round(seconds / 60)} minutes"
+    return f"{failures} of {requests} requests got a server error (5xx) in the last {duration}"
+
+
 def route_key(app_id: str, port_index: int) -> str:
     return f"{app_id}:{port_index}"
 
@@ -181,5 +189,7 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """
     failed_orders: dict[_Text, _Text] = {}
     """Why the last certificate order at the ACME server has failed, by host name."""
+    failing_requests: dict[str, _Text] = {}
+    """A message for each app whose requests through this host have mostly failed in the last minute."""
     refusal: _Text = ""
     """The error message if HAProxy has rejected a new configuration, and otherwise ""."""

@@ -145,6 +145,8 @@ class WarningCode(StrEnum):
     """An ingress host could not get or renew a certificate from the ACME server."""
     TASKS_UNREACHABLE = "tasks-unreachable"
     """An ingress host reaches only some of the tasks."""
+    REQUESTS_FAILING = "requests-failing"
+    """Most requests through an ingress host got a server error in the last minute."""
     LOOPBACK_ONLY = "loopback-only"
     """A task listens only at a loopback address, so nothing but the ingress on its own host reaches it."""
     STALE_BALANCER = "stale-balancer"
