@@ -20,12 +20,12 @@ def warn_of_expiry(command: str | None) -> None:
     from datetime import UTC, datetime
 
     from mesosctl.cli.screen import echo
-    from mesosctl.support.expiry import find_expiring
+    from mesosctl.support.expiry import INGRESS, INGRESS_FIX, find_expiring
     from mesosctl.support.text import host_list
     from mesosctl.transport.http import server_time
 
-    fix = "" if command == "status" else f"; {FIX}"
     expiries = dict(sorted(seen.items()))
     now = datetime.fromtimestamp(server_time.now(), UTC)  # by the servers' clocks, as this machine's may be wrong
     for expiring in find_expiring(expiries, now):
+        fix = "" if command == "status" else f"; {INGRESS_FIX if expiring.kind == INGRESS else FIX}"
         echo(f"warning: {host_list(expiring.hosts, width=60)}: {expiring.message}{fix}", wrap=True, err=True)

@@ -112,6 +112,17 @@ def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate |
     )
 
 
+def read_dns_names(chain: str) -> list[str]:
+    """Return the DNS names of the first certificate in a PEM text, or none if it cannot be read."""
+    from cryptography import x509
+
+    try:
+        extensions = x509.load_pem_x509_certificate(chain.encode()).extensions
+        return extensions.get_extension_for_class(x509.SubjectAlternativeName).value.get_values_for_type(x509.DNSName)
+    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        return []
+
+
 def are_same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
     """Return whether two lists have the same names in the same order.
 

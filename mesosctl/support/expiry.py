@@ -10,9 +10,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import host_list, plural
+from mesosctl.support.text import host_list, plural, printable
 
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
+INGRESS_FIX = "renew its file if it is in ingress.certificates, then mesosctl bootstrap"
 
 WARNING_PERIOD = timedelta(days=90)
 """How long before its expiry a certificate is reported."""
@@ -33,6 +34,12 @@ class Expiry:
     """`host`, `authority` or `ingress`."""
     until: int
     """In seconds since the epoch."""
+    name: str = ""
+    """For a file of the ingress, the first host name that it covers."""
+
+    @property
+    def end(self) -> datetime:
+        return datetime.fromtimestamp(self.until, UTC)
 
 
 @frozen()
@@ -60,25 +67,30 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
         (HOST, "the certificate", WARNING_PERIOD),
         (INGRESS, "a certificate of the ingress", INGRESS_WARNING_PERIOD),
     ):
-        expiry_by_host: dict[str, datetime] = {}
+        earliest: dict[str, Expiry] = {}
         for host, expiries in expiries_by_host.items():
-            for expiry in expiries:
-                if expiry.kind != kind:
-                    continue
-                expires_at = datetime.fromtimestamp(expiry.until, UTC)
-                if expires_at - now <= warning_period:
-                    expiry_by_host[host] = min(expires_at, expiry_by_host.get(host, expires_at))
-        if not expiry_by_host:
-            continue
+            due = [expiry for expiry in expiries if expiry.kind == kind and expiry.end - now <= warning_period]
+            if due:
+                earliest[host] = min(due, key=lambda expiry: expiry.until)
+        if earliest:
+            yield _make_warning(subject, earliest, now)
 
-        first_expiry = min(expiry_by_host.values())
-        expired = tuple(host for host, end in expiry_by_host.items() if end <= now)
-        when = "expired" if expired else f"expires in {plural((first_expiry - now).days, 'day')},"
-        hosts = expired or tuple(expiry_by_host)
-        message = f"{subject} {when} on {first_expiry:%Y-%m-%d}"
 
-        # The message gives only the earliest date. If some hosts have a later date, say which hosts have the earliest.
-        first_hosts = [host for host in hosts if expiry_by_host[host].date() == first_expiry.date()]
-        if len(first_hosts) < len(hosts):
-            message += f" ({host_list(first_hosts, width=40)}; later on the other hosts)"
-        yield ExpiryWarning(kind, hosts, first_expiry - now, message)
+def _make_warning(subject: str, expiry_by_host: Mapping[str, Expiry], now: datetime) -> ExpiryWarning:
+    first = min(expiry_by_host.values(), key=lambda expiry: expiry.until)
+    left = first.end - now
+    expired = tuple(host for host, expiry in expiry_by_host.items() if expiry.end <= now)
+    hosts = expired or tuple(expiry_by_host)
+
+    if first.name:
+        subject += f" for {printable(first.name)}"
+    when = "expired" if expired else f"expires in {plural(left.days, 'day')},"
+    message = f"{subject} {when} on {first.end:%Y-%m-%d}"
+    if left.days == 0:
+        message += f" at {first.end:%H:%M} UTC"
+
+    # The message gives only the earliest date. If some hosts have a later date, say which hosts have the earliest.
+    first_hosts = [host for host in hosts if expiry_by_host[host].end.date() == first.end.date()]
+    if len(first_hosts) < len(hosts):
+        message += f" ({host_list(first_hosts, width=40)}; later on the other hosts)"
+    return ExpiryWarning(first.kind, hosts, left, message)

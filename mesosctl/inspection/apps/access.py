@@ -19,6 +19,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.inspection.apps.secrets import find_outdated_secrets
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.security.certificates import read_dns_names
 from mesosctl.shared.marathon_model.acme_names import may_order
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.shared.marathon_model.answers.status import AppWarning, InstanceVolume, WarningCode
@@ -242,5 +243,8 @@ def _has_cluster_certificate(cluster: DeclaredCluster, name: str) -> bool:
     hosts = (alias for host in cluster.with_role(Role.INGRESS) for alias in host.aliases)
     # A wildcard in a certificate stands for exactly one label of the name.
     wildcard = f"*.{name.partition('.')[2]}"
+    for own in settings.certificates:
+        if own.value and {name, wildcard}.intersection(read_dns_names(own.value)):
+            return False
     certified_names = {*settings.domains, *hosts}
     return name in certified_names or wildcard in certified_names

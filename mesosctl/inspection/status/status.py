@@ -194,7 +194,7 @@ def _make_host_document(host: HostStatus) -> dict[str, Any]:
         **standing_documents,
         "failure": asdict(host.failure) if host.failure else None,
         "problems": [as_failure(problem) for problem in host.problems],
-        "certificates": [asdict(certificate) for certificate in host.certificates],
+        "certificates": [{"kind": expiry.kind, "until": expiry.until} for expiry in host.certificates],
     }
 
 

@@ -15,7 +15,8 @@ from datetime import UTC, datetime
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, Expiry, find_expiring
+from mesosctl.security.certificates import read_dns_names
+from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, INGRESS_FIX, Expiry, find_expiring
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
@@ -100,7 +101,7 @@ def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
 
     current, *others = certificates
     if chain.startswith(INGRESS):
-        yield Expiry(INGRESS, int(current.not_valid_after_utc.timestamp()))
+        yield Expiry(INGRESS, int(current.not_valid_after_utc.timestamp()), name=next(iter(read_dns_names(chain)), ""))
         return
     yield Expiry(HOST, int(current.not_valid_after_utc.timestamp()))
 
@@ -129,7 +130,7 @@ def report_expiring_certificates(
 
 def _suggest_fix(cluster: Cluster, kind: str) -> str:
     if kind == INGRESS:
-        return "renew the files of ingress.certificates, if there are any, then mesosctl bootstrap"
+        return INGRESS_FIX
     if not cluster.secure:
         return "replace the files of mesos.tls, then mesosctl bootstrap"
     return "mesosctl secure --rotate" if kind == AUTHORITY else "mesosctl bootstrap"

@@ -1,5 +1,6 @@
 """Which URLs the commands print, and when an app gets its tick."""
 
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import msgspec
@@ -10,6 +11,7 @@ from mesosctl.clients.answers import RouteAnswer, RoutesAnswer
 from mesosctl.inspection.apps.access import AppAccess, fetch_app_access
 from mesosctl.inventory.load import read_bytes
 from mesosctl.operations.apps.events import AppReport, Reached
+from mesosctl.security import certificates
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from tests.unit.apps.stored_apps import Stored
 
@@ -54,3 +56,12 @@ def test_only_an_app_that_is_known_to_be_served_gets_a_tick(state, required, is_
     access = AppAccess(urls=(url,))
     assert (bool(list(format_access(access))), bool(format_access_warnings(access))) == (is_printed, warns)
     assert AppReport(id="/web", reached=Reached.DEPLOYED, access=access).works is works
+
+
+def test_the_clusters_authority_is_not_offered_for_a_name_with_its_own_certificate(tmp_path):
+    now = datetime.now(UTC)
+    issued = certificates.issue_certificate(certificates.create_ca("test", now), ("shop.example",), now)
+    (tmp_path / "shop.pem").write_text("".join(issued.identity))
+    settings = "{domains: ['*.example'], certificates: ['file:shop.pem']}"
+    _, access = access_before_0_4(settings, tmp_path, "shop.example", "other.example")
+    assert access.curl_command.endswith("https://other.example/")

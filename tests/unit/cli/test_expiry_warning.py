@@ -7,13 +7,15 @@ import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
 from mesosctl.cli import main
+from mesosctl.security import certificates
 from mesosctl.support.expiry import HOST, Expiry, find_expiring
+from mesosctl.tasks.monitoring.certificate_expiry import find_earliest_expiries
 from tests.helpers.sites.authority import Authority
 
 
@@ -85,3 +87,12 @@ def test_an_expired_certificate_does_not_hide_behind_a_later_one(days) -> None:
     expiries = [Expiry(HOST, int(now.timestamp()) + day * 86400) for day in days]
     (warning,) = find_expiring({"h1": expiries}, now)
     assert warning.has_expired
+
+
+def test_the_last_day_of_a_certificate_of_the_ingress_has_its_name_and_the_time() -> None:
+    now = datetime(2030, 1, 1, 16, 7, tzinfo=UTC)
+    issued = certificates.issue_certificate(certificates.create_ca("test", now), ("shop.example",), now)
+    (expiry,) = find_earliest_expiries([f"ingress\n{issued.identity.certificate}"])
+    (warning,) = find_expiring({"h1": [expiry]}, expiry.end - timedelta(minutes=9))
+    assert warning.message.startswith("a certificate of the ingress for shop.example expires")
+    assert warning.message.endswith("at 16:07 UTC")
