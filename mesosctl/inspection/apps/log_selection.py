@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import chain
 from typing import TypeVar
 
-from mesosctl.clients.log_reader import GAP, OLD_MARATHON, LogText
+from mesosctl.clients.log_reader import GAP, OLD_MARATHON, ROTATED_AWAY, LogText
 from mesosctl.errors import UsageError
 from mesosctl.shared.log_pages import END_OF_TIME, MICROSECONDS, PRECISION, Mark, Period
 from mesosctl.shared.marathon_model.answers.task_output import without_chatter
@@ -96,6 +96,9 @@ class LogFormatter:
 
     def _tell(self, note: str, log: str, mark: Mark) -> Iterator[LogText]:
         text = note if note == OLD_MARATHON else f"{log}: {note}"
+        if note == ROTATED_AWAY:
+            beginning = f"it now begins at {format_time(mark.latest)}; " if mark.earliest else ""
+            text += f" ({beginning}a larger tasks.log_size keeps more)"
         if note == GAP or text not in self._told:
             self._told.add(text)
             yield LogText(text, mark, is_note=True)
@@ -112,15 +115,18 @@ def format_time(time: int) -> str:
 
 
 def _parse_time(option: str, text: str) -> int:
-    """Parse an age, a Unix time or a date, as `docker logs` does. A date without a zone is in local time."""
+    """Parse an age, a Unix time or a date, as `docker logs` does, or a time of today. The default zone is local."""
     with suppress(ValueError, OverflowError):
         if re.fullmatch(f"(?:{_AGE_PART})+", text):
             age = sum(float(number) * _UNIT_SECONDS[unit] for number, unit in re.findall(_AGE_PART, text))
             seconds = server_time.now() - age
         elif re.fullmatch(_NUMBER, text):
             seconds = float(text)
+        elif re.match(r"\d\d:", text):
+            today = datetime.fromtimestamp(server_time.now(), UTC).astimezone().date()
+            seconds = datetime.fromisoformat(f"{today}T{text}").timestamp()
         else:
             seconds = datetime.fromisoformat(text).timestamp()
         return max(0, min(round(seconds * MICROSECONDS), END_OF_TIME))
-    fix = "write an age such as 90s, 1h30m or 3d, or a time such as 2025-01-31T18:00"
+    fix = "write an age such as 90s, 1h30m or 3d, or a time such as 18:00 or 2025-01-31T18:00"
     raise UsageError(f"{option}: '{text}' is not a valid time", fix=fix)

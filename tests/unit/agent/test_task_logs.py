@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import tempfile
+import time
 from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -334,3 +335,15 @@ def test_times_are_written_as_for_docker(text, monkeypatch):
 def test_a_wrong_period_is_refused(since):
     with pytest.raises(UsageError, match="--since"):
         LogSelection(since=since, until="1h").resolve_period()
+
+
+def test_a_time_of_day_means_today(monkeypatch):
+    monkeypatch.setattr("mesosctl.transport.http.server_time.now", lambda: START / MICROSECONDS)
+    text = time.strftime("%H:%M:%S", time.localtime(START / MICROSECONDS))
+    assert LogSelection(since=text).resolve_period() == Period(START)
+
+
+def test_a_log_that_lacks_its_beginning_says_when_it_begins():
+    note = LogText(ROTATED_AWAY, Mark(9, START, START), is_note=True)
+    (shown,) = LogFormatter(LogSelection()).format(note, "log", hides_chatter=False)
+    assert "begins at 2023-11-14T22:13:20" in shown.text
