@@ -413,7 +413,7 @@ def test_a_deployment_says_why_an_app_waits_for_one_that_it_does_not_need() -> N
     world.put(APP, APP | {"id": "b", "instances": 0}, APP | {"id": "c", "dependencies": ["/b"]})
     deploying = world.marathon.diagnose_all()[2].deploying
     assert deploying
-    assert deploying.reason == "waiting for /a, because a deployment finishes one level of dependencies at a time"
+    assert deploying.reason == "waiting for /a, because they share a deployment"
 
 
 @api_test

@@ -252,7 +252,7 @@ class Diagnoser:
         if turn.waits_for:
             reason = f"waiting for {_join_names(sorted(turn.waits_for))}"
             if isinstance(app, Pod) or turn.waits_for[0] not in app.dependencies:
-                reason += ", because a deployment finishes one level of dependencies at a time"
+                reason += ", because they share a deployment"
             wait = _DeploymentWait(WaitsFor.OTHER_APPS, reason)
         # Crashes of old instances do not hold up the deployment.
         elif failing and failing.details.current:
