@@ -199,12 +199,12 @@ def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words)
     assert words in finding.text
 
 
-@pytest.mark.parametrize(("more", "days", "stops"), [(SECURE, 799, False), (SECURE, 801, True), (WITHOUT, 801, False)])
-def test_doctor_advises_a_full_stop_once_peers_would_reject_each_other(declare, more, days, stops):
+@pytest.mark.parametrize(("more", "days"), [(SECURE, 799), (SECURE, 801), (WITHOUT, 801)])
+def test_doctor_advises_one_bootstrap_before_and_after_the_expiry(declare, more, days):
     cluster = declare(more)
     vault.store_vault(cluster)
     [cause] = diagnose(cluster, {}, (), ClusterStatus(hosts=()), datetime.now(UTC) + timedelta(days=days))
-    assert ("stop-cluster" in cause.fix) is stops
+    assert cause.fix == "mesosctl bootstrap"
 
 
 def test_authorities_of_the_same_moment_have_different_names():
