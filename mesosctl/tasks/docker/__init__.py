@@ -5,7 +5,7 @@ Begin with `repository`, which decides where the packages come from, and `engine
 in `tasks/proxy`.
 
 For daemon.json, `daemon_state` reads what is mesosctl's, `daemon_change` computes the new content, the table in
-`daemon_keys` says what each key needs, and `daemon_writer` applies the result.
+`daemon_keys` says what each key needs, and `daemon_writer` applies the result with the shell code of `daemon_script`.
 
 In the install guide (docs/install-guide.md), this package covers the chapter "Add docker.repo for yum", and provides
 the engine that the chapter "Slave on Docker" needs.

@@ -52,11 +52,14 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
     old = read_state(engine)
     change = _compare_states(old, _compute_state(cluster, host, facts, old), engine)
 
-    # A stopped engine is started for the inventory's keys, because only a start shows whether it accepts them.
-    is_declared = any(key in change.new.declared for key in change.needs)
-    starts = is_declared and bool(engine.path) and choose_engine_source(cluster, facts) != "none"
-    may_have_containers = engine.running or (engine.restarting and bool(engine.pending_change))
-    restarts = bool(change.list_keys(Needs.RESTART)) if may_have_containers else starts
+    was_stopped_by_interruption = engine.restarting and engine.pending_change
+    if engine.running or was_stopped_by_interruption:
+        restarts = bool(change.list_keys(Needs.RESTART))
+    else:
+        # A stopped engine is started for the inventory's keys, because only a start shows whether it accepts them.
+        may_start = bool(engine.path) and choose_engine_source(cluster, facts) != "none"
+        restarts = may_start and any(key in change.new.declared for key in change.needs)
+
     if not restarts:
         return change
     return replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
@@ -82,18 +85,18 @@ def _compute_state(cluster: Cluster, host: Host, facts: Facts, old: DaemonState)
         return old if LIVE_RESTORE in old.declared else live_restore.remove_setting(old)
 
     declared = cluster.merge_docker_settings(host)
-    settings = undo_edits(old.settings, old.declared, forced=declared) | _choose_bridge_settings(cluster, host, facts)
-    state = _set_mirrors(replace(old, settings=settings), cluster.docker.mirrors)
-    state = live_restore.update_setting(cluster, host, facts, state)
+    site_settings = undo_edits(old.settings, old.declared, forced=declared)
 
-    engine, settings = facts.docker_engine, state.settings | declared
-    is_created = bool(settings) and (engine.is_config_ours or engine.settings is None)
-    return replace(
-        state,
-        settings=settings,
-        declared=list_edits(state.settings, declared, declared),
-        is_created=is_created if settings != old.settings else old.is_created,
-    )
+    derived = replace(old, settings=site_settings | _choose_bridge_settings(cluster, host, facts))
+    derived = _set_mirrors(derived, cluster.docker.mirrors)
+    derived = live_restore.update_setting(cluster, host, facts, derived)
+
+    edits = list_edits(derived.settings, declared, keys=declared)
+    new = replace(derived, settings=derived.settings | declared, declared=edits)
+    if new.settings == old.settings:
+        return new
+    is_own_file = facts.docker_engine.is_config_ours or facts.docker_engine.settings is None
+    return replace(new, is_created=is_own_file and bool(new.settings))
 
 
 def _choose_bridge_settings(cluster: Cluster, host: Host, facts: Facts) -> Settings:
@@ -121,6 +124,7 @@ def _set_mirrors(state: DaemonState, mirrors: Sequence[str]) -> DaemonState:
 
 
 def _compare_states(old: DaemonState, new: DaemonState, engine: DockerFacts) -> DaemonChange:
+    """Return the change of the keys that differ, that an interrupted run has touched, or that Docker has not read."""
     keys = {key for key in old.settings | new.settings if old.settings.get(key) != new.settings.get(key)}
     keys.update(engine.pending_change.get("edits", ()), _list_unread_keys(old, new, engine))
     needs = {key: find_needs(key, old.settings.get(key), new.settings.get(key), engine.info) for key in sorted(keys)}
@@ -133,7 +137,8 @@ def _list_unread_keys(old: DaemonState, new: DaemonState, engine: DockerFacts) -
     for key in new.declared:
         # Docker reports its root with all links resolved. Only the host can compare that, and has done so before.
         is_confirmed = key == DATA_ROOT and key in old.declared
-        if not is_confirmed and engine.info.get(get_key(key).reported_as) not in (None, new.settings.get(key)):
+        reported = engine.info.get(get_key(key).reported_as)
+        if not is_confirmed and reported not in (None, new.settings.get(key)):
             keys.append(key)
 
     if new.live_restore and new.settings.get(LIVE_RESTORE) and engine.live_restore is False:

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# The steps of a change of daemon.json, which daemon_writer.py puts in order. It follows restart.sh and has its
+# The steps of a change of daemon.json, which daemon_script.py puts in order. It follows restart.sh and has its
 # variables, and manager. A TEXT is in base64, and is `-` for a file that does not exist.
 PENDING=$S/docker-settings.pending
 
