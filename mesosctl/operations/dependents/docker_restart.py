@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
@@ -16,6 +18,12 @@ _UNREACHABLE = (
     "while Docker restarts on {hosts}, containers on the same host will reach these apps only through a VIP or the "
     "ingress: {apps}"
 )
+
+
+class _DockerTask(NamedTuple):
+    app_id: str
+    has_own_network: bool
+    has_ports: bool
 
 
 def find_restarts(cluster: Cluster, facts: Mapping[str, Facts], dry_run: Report) -> list[tuple[Host, bool]]:
@@ -40,30 +48,38 @@ def describe_interruptions(
     restarts: Sequence[tuple[Host, bool]], facts: Mapping[str, Facts], apps: Sequence[Json]
 ) -> Iterator[str]:
     """Yield a warning for each kind of interruption, with its hosts and apps. `restarts` is from `find_restarts`."""
-    tasks_by_host: dict[str, list[tuple[Json, Json]]] = {}
-    for app in apps:
-        if (app.get("container") or {}).get("type") == "DOCKER":
-            for task in app.get("tasks", ()):
-                tasks_by_host.setdefault(task.get("host"), []).append((app, task))
+    tasks_by_hostname = _group_docker_tasks(apps)
+    hosts_by_warning: dict[str, list[str]] = defaultdict(list)
+    apps_by_warning: dict[str, set[str]] = defaultdict(set)
 
-    affected: dict[str, dict[str, set[str]]] = {}
     for host, stops_tasks in restarts:
         agent = facts[host.name].mesos.agent
         hostnames = {*host.aliases, agent.flags.get("hostname", "") if agent else ""}
-        tasks = [task for hostname in hostnames for task in tasks_by_host.get(hostname, ())]
-        if ids := {app["id"] for app, _ in tasks} if stops_tasks else _find_proxied_apps(tasks):
-            affected.setdefault(_STOPPED if stops_tasks else _UNREACHABLE, {})[host.name] = ids
+        tasks = [task for hostname in hostnames for task in tasks_by_hostname.get(hostname, ())]
 
-    for message, ids_by_host in affected.items():
-        all_ids = sorted(set().union(*ids_by_host.values()))
-        yield message.format(hosts=host_list(list(ids_by_host), 60), apps=", ".join(all_ids))
+        warning = _STOPPED if stops_tasks else _UNREACHABLE
+        interrupted = tasks if stops_tasks else _select_proxied_tasks(tasks)
+        if interrupted:
+            hosts_by_warning[warning].append(host.name)
+            apps_by_warning[warning].update(task.app_id for task in interrupted)
 
-
-def _find_proxied_apps(tasks: Sequence[tuple[Json, Json]]) -> set[str]:
-    """Return the apps that another container of one host reaches through `docker-proxy`, which exits with Docker."""
-    bridged = [(app, task) for app, task in tasks if _has_own_network(app)]
-    return {app["id"] for app, task in bridged if task.get("ports")} if len(bridged) > 1 else set()
+    for warning, hosts in hosts_by_warning.items():
+        yield warning.format(hosts=host_list(hosts, 60), apps=", ".join(sorted(apps_by_warning[warning])))
 
 
-def _has_own_network(app: Json) -> bool:
-    return any(network.get("mode") != "host" for network in app.get("networks") or ())
+def _group_docker_tasks(apps: Sequence[Json]) -> dict[str, list[_DockerTask]]:
+    """Return the tasks of Marathon's Docker apps, by their agent's hostname."""
+    tasks = defaultdict(list)
+    for app in apps:
+        if (app.get("container") or {}).get("type") != "DOCKER":
+            continue
+        has_own_network = any(network.get("mode") != "host" for network in app.get("networks") or ())
+        for task in app.get("tasks", ()):
+            tasks[task.get("host")].append(_DockerTask(app["id"], has_own_network, has_ports=bool(task.get("ports"))))
+    return tasks
+
+
+def _select_proxied_tasks(tasks: Sequence[_DockerTask]) -> list[_DockerTask]:
+    """Return the tasks that another container of their host reaches through `docker-proxy`, which exits with Docker."""
+    bridged = [task for task in tasks if task.has_own_network]
+    return [task for task in bridged if task.has_ports] if len(bridged) > 1 else []
