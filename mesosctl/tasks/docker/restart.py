@@ -27,6 +27,7 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
 from mesosctl.tasks.common import runtime_programs
@@ -36,6 +37,7 @@ from mesosctl.templates.filters import sh
 AGENT_SERVICE = runtime_programs.AGENT.service
 TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
+_FINISH = "finish an interrupted restart of Docker"
 
 
 def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Resource]:
@@ -62,6 +64,8 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
         name="wait for the containers after Docker has restarted",
         check=f'{preamble}[ ! -e "$R" ]',
         apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}release_ports; settle",
+        # An earlier run may have had another reason for its restart than the caller has.
+        purpose=Purpose(Topic.SERVICES, _FINISH, _FINISH) if engine.restarting else None,
     )
     restart_steps = (
         _wrap_with_task_replacement(service, facts, preamble + containers.build_shell_functions(agent_work_dir))

@@ -15,6 +15,8 @@ from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Obstacle, Resource, Service
 from mesosctl.tasks.docker import restart as docker_restart
+from mesosctl.tasks.proxy import tools
+from tests.unit.components.daemon_plans import make_agent
 
 ENGINE = DockerFacts(
     path="/usr/sbin/dockerd",
@@ -242,3 +244,8 @@ def test_only_the_nftables_backend_gets_a_warning_about_closed_ports(backend: st
     engine = replace(ENGINE, settings=f'{{"firewall-backend": "{backend}"}}')
     resources = docker_restart.resources(replace(make_typical_facts("debian"), docker_engine=engine))
     assert ("published ports refuse connections" in str(resources)) is (backend == "nftables")
+
+
+def test_an_interrupted_restart_is_not_described_as_a_change_of_the_proxy():
+    [wait] = [item for item in tools.resources(*make_agent("", restarting=True)) if item.id.startswith("wait for")]
+    assert wait.purpose.action == wait.purpose.undo == "finish an interrupted restart of Docker"
