@@ -49,6 +49,8 @@ class RollingMember:
     """Why the restart would do harm, or "" if it would not."""
     ends_tasks: bool = False
     """Whether the restart stops the Mesos tasks that run on the host."""
+    restarts_alone: bool = False
+    """Whether no other host may restart at the same time. See `Command.restarts`."""
 
     @property
     def is_serving(self) -> bool:
@@ -77,9 +79,12 @@ def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
 def read_member_state(dry_run: ResultReader) -> RollingMember:
     """Return the state of a host's service from the results of its dry run."""
     # In a dry run, PENDING means that a resource would change, or that an obstacle's check has failed.
-    restarts = any(
-        result.status is Status.PENDING and Action.RESTART in result.actions for result in dry_run.results.values()
-    )
+    restarting = [
+        dry_run.resources[index]
+        for index, result in dry_run.results.items()
+        if result.status is Status.PENDING and Action.RESTART in result.actions
+    ]
+    restarts = bool(restarting)
     obstacles = (
         result.resource
         for index, result in dry_run.results.items()
@@ -88,7 +93,8 @@ def read_member_state(dry_run: ResultReader) -> RollingMember:
 
     mode = next((mode for mode in dry_run.members.values() if mode), "")
     ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
-    return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
+    alone = any(get_restarted_service(item) for item in restarting)
+    return RollingMember(mode, restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks, restarts_alone=alone)
 
 
 def plan_restart_order(members: Mapping[str, RollingMember], quorum: int) -> tuple[list[str], list[str]]:
@@ -132,12 +138,13 @@ def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
 def plan_restart_groups(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
     """Return all hosts, divided into groups that are changed one after the other.
 
-    The canary's group comes first, and then the batches. If a restart stops a host's Mesos tasks, that host comes at
-    the end, in a group of its own.
+    The canary's group comes first, and then the batches. A host that must restart alone, or whose restart stops its
+    Mesos tasks, comes at the end, in a group of its own.
     """
-    first, others = split_at_canary({name: member for name, member in members.items() if not member.ends_tasks})
-    alone = [[name] for name, member in members.items() if member.ends_tasks]
-    return [group for group in (first, *split_into_batches(others), *alone) if group]
+    alone = [name for name, member in members.items() if member.restarts_alone or member.ends_tasks]
+    first, others = split_at_canary({name: member for name, member in members.items() if name not in alone})
+    batches = [first, *split_into_batches(others)] if first else []
+    return [*batches, *([name] for name in alone)]
 
 
 def make_unsafe_restart_failure(obstacle: str) -> HostFailure:

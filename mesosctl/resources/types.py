@@ -402,7 +402,7 @@ class Command(Resource):
     revert_if: str = ""
     """A command that succeeds if there is something for `revert` to undo. If this is empty, `check` is used."""
     restarts: str = ""
-    """The foreign service that `apply` itself restarts. The hosts then take turns, as for any other restart."""
+    """The foreign service that `apply` itself restarts. The command then runs on one host at a time."""
 
     @property
     def id(self) -> str:

@@ -16,13 +16,14 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import AroundRestart, File, Obstacle, Resource, Service
+from mesosctl.resources.types import AroundRestart, Command, File, Obstacle, Resource, Service
 
 REVERT = Mode(write=True, revert=True)
 FILE = File(path="/etc/proxy", content="", notify=("docker",))
 READY = Obstacle(name="Docker is not responding", check="true", apply="false")
 KEEP = AroundRestart(name="keep", check="true", apply="true")
 DOCKER = Service(name="docker", only_if_installed=True)
+SETTINGS = Command(name="service settings", check="false", apply="true", restarts="docker")
 AGENT = Service(name="mesos-agent")
 
 
@@ -69,7 +70,7 @@ class Played:
     def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool) -> ResultReader:
         reader = ResultReader(resources, "n", mask=str)
         for index, item in enumerate(resources):
-            due = host.name not in self._idle and (isinstance(item, Service) or item is KEEP)
+            due = host.name not in self._idle and (isinstance(item, Service) or item in (KEEP, SETTINGS))
             status = Status.PENDING if due or (item is READY and host.name in self._ill) else Status.OK
             reader.results[index] = Result(resource=item.id, status=status, actions=frozenset([Action.RESTART] * due))
         return reader
@@ -140,3 +141,7 @@ def test_a_plan_shows_everything_in_one_go(revert: bool) -> None:
     run = Played(3)
     assert run.take([FILE, KEEP, DOCKER], Mode(write=False, revert=revert)) == [["a0", "a1", "a2"]]
     assert run.turns[-1][1][-2:] == [KEEP.id, DOCKER.id]
+
+
+def test_a_command_that_restarts_docker_takes_one_host_at_a_time() -> None:
+    assert Played(30, idle=["a0", "a1"]).take([SETTINGS]) == [["a0", "a1"], *([f"a{n}"] for n in range(2, 30))]
