@@ -234,6 +234,17 @@ place() {
 	cat "$1" >"$2" && rm -f "$1"
 }
 
+# replace_content PATH: writes standard input to a file in one step. Its mode, owner and SELinux context stay.
+replace_content() {
+	destination "$1"
+	[ ! -e "$t" ] || rm -f "$t"
+	if [ -e "$_at" ]; then
+		cp -a "$_at" "$t" && cat >"$t" && place "$t" "$_at"
+	else
+		(umask 022 && mkdir -p "${_at%/*}" && cat >"$t") && place "$t" "$_at" && label "$_at"
+	fi || { rm -f "$t" && return 1; }
+}
+
 # keep PATH NAME: before the first change of a path, records that it is new, or keeps what it holds as original/NAME.
 keep() {
 	if recorded "created $1" || recorded "original $1"; then return; fi

@@ -61,21 +61,15 @@ signal_reload() {
 	return 1
 }
 
-# with_live_restore VALUE: standard input, the JSON object of daemon.json without that key, with it.
+# with_live_restore VALUE: standard input, the JSON object of daemon.json without that key, with it. The host adds the
+# key, because earlier steps of the run, or the file's owner, may have changed the text since the facts were gathered.
 with_live_restore() {
 	_json=$(cat; echo .)
 	_json=${_json%.}
-	case $(printf %s "$_json" | tr -d ' \t\r\n') in
-	'' | '{}') printf '{"live-restore": %s}\n' "$1" ;;
-	*) printf '%s{"live-restore": %s,%s' "${_json%%\{*}" "$1" "${_json#*\{}" ;;
+	case $_json in
+	*:*) printf '%s{"live-restore": %s,%s' "${_json%%\{*}" "$1" "${_json#*\{}" ;;
+	*) printf '{"live-restore": %s}\n' "$1" ;;
 	esac
-}
-
-# replace_content PATH: writes standard input to a file in one step. Its mode and owner stay.
-replace_content() {
-	_new=$1.mesosctl-new
-	if [ -e "$1" ]; then cp -p "$1" "$_new"; else (umask 022 && mkdir -p "${1%/*}" && : >"$_new"); fi &&
-		cat >"$_new" && place "$_new" "$1" && label "$1"
 }
 
 # reload VALUE: writes daemon.json with live-restore and lets the daemon read it, which takes it a moment.

@@ -36,10 +36,7 @@ replace_text() {
 
 	# The line in the manifest keeps every release's `reset` from deleting the note.
 	record "proxy-override $file" && write_note "$interim_note" || return
-	destination "$file"
-	rm -f "$t"
-	cp -a "$_at" "$t" && printf %s "$_text" >"$t" && place "$t" "$_at" && return
-	rm -f "$t"
+	printf %s "$_text" | replace_content "$file" && return
 	echo "cannot write $file; make it writable, and run this again"
 	return 1
 }

@@ -14,6 +14,7 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Obstacle, Resource, Service
+from mesosctl.tasks.docker import daemon_json
 from mesosctl.tasks.docker import restart as docker_restart
 from mesosctl.tasks.proxy import tools
 from tests.unit.components.daemon_plans import make_agent
@@ -94,6 +95,7 @@ def test_docker_is_not_restarted_with_a_configuration_that_it_refuses(settings: 
     [
         "",
         "{}",
+        "\ufeff{}",
         " {\n}\n",
         '{"debug": true}',
         '{\n  "log-opts": {"max-size": "10m"},\n  "labels": ["a{b", "c\\\\d"]\n}',
@@ -103,7 +105,7 @@ def test_docker_is_not_restarted_with_a_configuration_that_it_refuses(settings: 
 def test_live_restore_joins_the_settings_of_the_operator(before: str, shell: str) -> None:
     script = f"S=/nonexistent\n{docker_restart.read_restart_script()}\nwith_live_restore true"
     done = subprocess.run([shell, "-c", script], input=before, capture_output=True, text=True, check=True)
-    assert json.loads(done.stdout) == {**json.loads(before or "{}"), "live-restore": True}
+    assert json.loads(done.stdout) == {**daemon_json.parse(before), "live-restore": True}
 
 
 class Host:
@@ -127,7 +129,7 @@ class Host:
         script = f"""
             S=$PWD/state dirty= service=docker docker=$PWD/docker config=$PWD/etc/daemon.json
             {docker_restart.read_restart_script()}
-            {read_compact_script("resources/trees.sh")}
+            {read_compact_script("resources/trees.sh")}{read_compact_script("resources/files.sh")}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             PATH=$PWD:$PATH

@@ -145,7 +145,7 @@ def test_a_replaced_value_follows_the_proxy_and_the_owners_edits_survive(tree):
     assert file.stat().st_mode & 0o777 == 0o640
 
 
-@pytest.mark.parametrize("step", ['destination "$file"', 'write_note "$final_note"'])
+@pytest.mark.parametrize("step", ['replace_content "$file"', 'write_note "$final_note"'])
 def test_an_interrupted_edit_keeps_the_original(tree, step):
     file = tree.write("/etc/environment", f"http_proxy={OLD}\n")
     tree.apply()
