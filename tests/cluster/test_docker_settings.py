@@ -80,6 +80,7 @@ def test_a_new_engine_shows_why_it_rejects_a_key(cluster):
     cluster.mesosctl("hosts", "trust", "--yes")
 
     assert "configuration option: storage-drivr" in fail_to_apply(cluster)
+    cluster.sh("h2", f"docker version && ! grep storage-drivr {DAEMON_JSON}")
     cluster.edit(lambda document: document["hosts"]["h2"]["docker_settings"].pop("storage-drivr"))
 
 

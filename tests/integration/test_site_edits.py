@@ -146,6 +146,34 @@ def test_daemon_json_loses_an_older_proxy_and_gets_settings_in_one_run(tmp_path)
     assert host.locate(DAEMON_JSON).read_text() == text
 
 
+@pytest.mark.parametrize("of_site", [{}, {"dns": ["site"], "proxies": {"http-proxy": "http://old.invalid:8080"}}])
+def test_a_new_engine_that_rejects_the_settings_starts_with_only_those_of_its_network(tmp_path, of_site):
+    host = DockerHost(tmp_path)
+    if of_site:
+        host.set_by_hand(of_site)
+    host.docker_settings = {"misspelled": 1, "dns": ["ours"], "bip": "10.9.0.1/24"}
+
+    assert "Docker now runs without them" in host.apply(host.plan_installation())[-1].message
+    running = host.read_settings("/run/loaded")
+    assert (running, running["bip"], running.get("dns")) == (host.read_settings(), "10.9.0.1/24", of_site.get("dns"))
+
+    del host.docker_settings["misspelled"]
+    host.run("bootstrap")
+    assert host.read_settings("/run/started")["dns"] == ["ours"]
+    host.run("reset")
+    assert host.read_settings() == of_site
+
+
+def test_a_new_engine_that_accepts_the_settings_needs_no_further_change(tmp_path):
+    host = DockerHost(tmp_path)
+    host.docker_settings = {"dns": ["ours"]}
+    resources = host.plan_installation()
+
+    host.apply(resources)
+    assert host.read_settings("/run/started")["dns"] == ["ours"]
+    assert host.apply(resources, PLAN) == host.apply(host.plan("bootstrap"), PLAN) == []
+
+
 def test_the_sequences_edit_every_shared_file(tmp_path):
     edited = {find_pattern(path) for name in SYSTEMS for path in list_edited_paths(ChrootHost(tmp_path / name, name))}
     assert edited == {pattern for pattern in PATTERNS if not pattern.endswith(WITHOUT_SETTINGS)}

@@ -65,6 +65,18 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
     return replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
 
 
+def plan_first_start(state: DaemonState, engine: DockerFacts) -> DaemonChange:
+    """Return the start of a new engine with `state`, as a change from the state to fall back on if that fails.
+
+    The fallback lacks `docker.settings`, except for keys without which Docker might cut the host off the network.
+    """
+    kept_keys = (*bridge.BRIDGE_SETTINGS, "iptables", "ip6tables")
+    kept = {key: edit for key, edit in state.declared.items() if key in kept_keys}
+    settings = undo_edits(state.settings, state.declared) | {key: state.settings[key] for key in kept}
+    fallback = replace(state, settings=settings, declared=kept, is_created=state.is_created and bool(settings))
+    return replace(_compare_states(fallback, state, engine), restarts=True)
+
+
 def plan_reset(cluster: Cluster, engine: DockerFacts) -> DaemonChange:
     """Return the change that takes mesosctl's settings out. An engine that stays must still find its data."""
     old = read_state(engine)

@@ -39,7 +39,7 @@ class DaemonScript:
         self._has_drop_in = has_data_root and facts.init == "systemd" and not keeps_drop_in
 
         # Containers survive only if both the old daemon and the new one have live-restore.
-        self._keeps_containers = change.restarts and not change.drain_reason
+        self._keeps_containers = change.restarts and bool(engine.path) and not change.drain_reason
         self._during_restart: Settings = {}
         if self._keeps_containers and "--live-restore" not in engine.flags:
             self._during_restart = {LIVE_RESTORE: True}
@@ -73,6 +73,7 @@ class DaemonScript:
         commit = " && ".join(self._list_commit(self._change.new))
         roll_back = " && ".join(self._list_rollback())
         finish = "release_ports; settle" if self._keeps_containers else ":"
+        outcome = "$config is as it was" if self._engine.path else "Docker now runs without them in $config"
 
         lines = [
             "began=$(date +%s.%6N)",
@@ -80,7 +81,7 @@ class DaemonScript:
             f"if {activate}; then {commit} || exit; {finish}; exit; fi",
             "show_rejection",
             f"if {roll_back}",
-            'then echo "$config is as it was. Correct the inventory or that file, and run this again"',
+            f'then echo "{outcome}. Correct the inventory or that file, and run this again"',
             'else echo "The previous settings are back, but Docker fails with them too: journalctl -u $service"; fi',
             f"{finish}; exit 1",
         ]
@@ -109,7 +110,7 @@ class DaemonScript:
 
     def _list_rollback(self) -> Iterator[str]:
         old = self._change.old
-        if self._starts_engine:
+        if self._starts_engine and self._engine.path:
             # An engine that was stopped stays so. With the old file, it might take a harmful network.
             yield 'control "$manager" stop "$service" 2>/dev/null'
             yield from self._list_drop_in_steps(old)

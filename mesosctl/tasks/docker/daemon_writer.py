@@ -6,7 +6,7 @@ A host gets its file only in its own turn of a rolling restart, so a rejected fi
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from mesosctl.facts import Facts
@@ -16,10 +16,12 @@ from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Command, File, Resource
 from mesosctl.settings.references import may_contain_secret
 from mesosctl.tasks.docker import daemon_json, restart
-from mesosctl.tasks.docker.daemon_change import DaemonChange, plan_reset
+from mesosctl.tasks.docker.daemon_change import DaemonChange, plan_first_start, plan_reset
 from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, Needs
 from mesosctl.tasks.docker.daemon_script import DaemonScript
 from mesosctl.tasks.proxy_overrides import commands as proxy_edits
+
+_ScriptFactory = Callable[[Facts, DaemonChange, str | None], DaemonScript]
 
 _UNDO = "remove mesosctl's settings from Docker"
 _LIVE_RESTORE_PURPOSE = Purpose(
@@ -37,14 +39,7 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
         return []
 
     script = DaemonScript(facts, change, engine.settings)
-    check, apply = script.format_check(), script.format_transaction()
-    # An earlier stage disables an older proxy in the file, unless `--limit` skips that stage.
-    for edit in proxy_edits.list_edits(cluster, host, facts):
-        if edit.changes and edit.file.path == engine.config:
-            edited = DaemonScript(facts, _adopt_proxies(change, edit.text), edit.text)
-            is_edited = proxy_edits.format_done_test(edit)
-            check = f"if {is_edited}; then {edited.format_check()}; else {check}; fi"
-            apply = f"if {is_edited}; then {edited.format_transaction()}; else {apply}; fi"
+    check, apply = _format_scripts(cluster, host, facts, change, DaemonScript)
 
     # An empty engine serves nobody, and must have moved before the rest of the stage loads images into it.
     moves_at_once = bool(change.list_keys(Needs.NO_DATA)) and not engine.has_data
@@ -56,6 +51,23 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
         files=tuple(File(path=path, content=text) for path, text in script.list_files(change.new).items() if text),
         diff="\n".join(_list_diff_lines(engine.config, change)),
         purpose=_describe_change(change, is_running=engine.running),
+    )
+    return [command]
+
+
+def build_first_start(cluster: Cluster, host: Host, facts: Facts, change: DaemonChange) -> list[Resource]:
+    """Return the command that follows an engine's installation, and takes back `docker.settings` if it rejects them."""
+    engine = facts.docker_engine
+    if engine.path or not change.new.declared:
+        return []
+
+    preamble = _make_first_start_script(facts, change, engine.settings).preamble
+    check, apply = _format_scripts(cluster, host, facts, change, _make_first_start_script)
+    command = Command(
+        name=f"first start of Docker with {engine.config}",
+        check=f"{preamble}daemon_pid >/dev/null && answers && {check}",
+        apply=preamble + apply,
+        purpose=_describe_change(change, is_running=False),
     )
     return [command]
 
@@ -77,6 +89,30 @@ def build_reset_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
         postponed=(engine.service,) if may_restart and change.list_keys(Needs.RESTART) else (),
     )
     return [command]
+
+
+def _make_first_start_script(facts: Facts, change: DaemonChange, text: str | None) -> DaemonScript:
+    """Return the script for the host as it will be once `change` has been written."""
+    engine = replace(facts.docker_engine, is_config_ours=change.new.is_created, pending_change={})
+    written = daemon_json.edit(text, change.new.settings)
+    return DaemonScript(replace(facts, docker_engine=engine), plan_first_start(change.new, engine), written)
+
+
+def _format_scripts(
+    cluster: Cluster, host: Host, facts: Facts, change: DaemonChange, make_script: _ScriptFactory
+) -> tuple[str, str]:
+    """Return the check and the transaction, for whichever text the file has when they run."""
+    script = make_script(facts, change, facts.docker_engine.settings)
+    check, apply = script.format_check(), script.format_transaction()
+
+    # An earlier stage disables an older proxy in the file, unless `--limit` skips that stage.
+    for edit in proxy_edits.list_edits(cluster, host, facts):
+        if edit.changes and edit.file.path == facts.docker_engine.config:
+            edited = make_script(facts, _adopt_proxies(change, edit.text), edit.text)
+            is_edited = proxy_edits.format_done_test(edit)
+            check = f"if {is_edited}; then {edited.format_check()}; else {check}; fi"
+            apply = f"if {is_edited}; then {edited.format_transaction()}; else {apply}; fi"
+    return check, apply
 
 
 def _adopt_proxies(change: DaemonChange, text: str) -> DaemonChange:

@@ -31,11 +31,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     mesosctl made earlier.
     """
     desired: list[Resource] = []
+    first_start: list[Resource] = []
     for_reset: list[Resource] = []
     awaits_settings = False
     if not (daemon_json.is_unmanaged(cluster) or daemon_change.find_file_error(cluster, facts.docker_engine)):
         change = daemon_change.plan_change(cluster, host, facts)
         desired = daemon_writer.build_change_resources(cluster, host, facts, change)
+        first_start = daemon_writer.build_first_start(cluster, host, facts, change)
         for_reset = daemon_writer.build_reset_resources(cluster, facts)
         awaits_settings = any(key != LIVE_RESTORE for key in change.needs)
     elif host.has(Role.AGENT) and cluster.merge_docker_settings(host):
@@ -43,11 +45,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired = [FileCommand(name=f"settings in {facts.docker_engine.config}", check="false", apply="false")]
 
     if host.has(Role.AGENT):
-        desired += _build_agent_resources(cluster, host, facts, awaits_settings=awaits_settings)
+        desired += _build_agent_resources(cluster, host, facts, first_start, awaits_settings=awaits_settings)
     return [*desired, *live_restore.resources(cluster, host, facts), *for_reset]
 
 
-def _build_agent_resources(cluster: Cluster, host: Host, facts: Facts, *, awaits_settings: bool) -> list[Resource]:
+def _build_agent_resources(
+    cluster: Cluster, host: Host, facts: Facts, first_start: list[Resource], *, awaits_settings: bool
+) -> list[Resource]:
     """Return the engine's certificates, packages and service for an agent.
 
     With `docker.source: none` in the inventory, mesosctl does not manage the engine. The result then has only the
@@ -79,7 +83,7 @@ def _build_agent_resources(cluster: Cluster, host: Host, facts: Facts, *, awaits
     engine = facts.docker_engine
     has_just_answered = bool(engine.version)
     ready = "" if has_just_answered else f"{sh(engine.client or 'docker')} version >/dev/null"
-    return [*desired, Service(name=engine.service, manager=facts.init, ready=ready, restart=False)]
+    return [*desired, *first_start, Service(name=engine.service, manager=facts.init, ready=ready, restart=False)]
 
 
 def describe_existing_engine(cluster: Cluster, facts: Facts) -> str:

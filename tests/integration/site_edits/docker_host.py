@@ -19,14 +19,25 @@ class DockerHost(ChrootHost):
         self.write("/proc/1/cmdline", "dockerd\0")
         self.write("/proc/self/mountinfo", "")
         self.write("/run/loaded", "{}")
+        self.is_installed = True
 
     def execute(self, program, read_line):
         program = program.replace("$docker_main_pid", "$([ ! -e /run/loaded ] || echo 1)")
+        if not self.is_installed:
+            program = program.replace("locate dockerd ", "locate absent-dockerd ")
         program = program.replace("began=", "docker note-writer; began=")
         super().execute(program.replace("kill -HUP", "docker reload"), read_line)
 
     def plan(self, command):
         return [item for item in super().plan(command) if DAEMON_JSON in item.id]
+
+    def plan_installation(self):
+        """Return the resources that `bootstrap` applies before and after it installs the engine."""
+        self.locate("/run/loaded").unlink()
+        self.is_installed = False
+        resources = self.plan("bootstrap")
+        self.is_installed = True
+        return resources
 
     def read_settings(self, path=DAEMON_JSON):
         return json.loads(read_text(self.locate(path)) or "{}")
