@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import PurePosixPath
 from typing import Any
 
+from mesosctl.errors import Severity
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.shared_files import DAEMON_JSON
-from mesosctl.settings.reader import SettingsReader
+from mesosctl.settings.reader import KeyPath, SettingsReader
 
 
 def check_docker_settings(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -20,10 +22,22 @@ def check_docker_settings(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
     for host in cluster.with_role(Role.AGENT):
         for key, value in cluster.merge_docker_settings(host).items():
+            path = host.origins.get(("docker_settings", key), ("docker", "settings", key))
             if conflict := _find_conflict(cluster, host, key, value, reader):
-                path = host.origins.get(("docker_settings", key), ("docker", "settings", key))
                 message = f"Docker's `{key}` cannot be applied, because {conflict}"
                 reader.report_at_path(path, message, expected="only one of the two")
+            elif key == "log-opts" and isinstance(value, dict):
+                _warn_of_overridden_log_limits(cluster, value, path, reader)
+
+
+def _warn_of_overridden_log_limits(
+    cluster: DeclaredCluster, options: dict[str, Any], path: KeyPath, reader: SettingsReader
+) -> None:
+    agent_sets_limits = re.search("[1-9]", cluster.tasks.log_size or "")  # 0B turns them off
+    if agent_sets_limits and options.keys() & {"max-size", "max-file"}:
+        message = "`max-size` and `max-file` apply only to containers that are not tasks"
+        expected = "`tasks.log_size` and `tasks.log_files` for the logs of apps and jobs"
+        reader.report_at_path(path, message, severity=Severity.WARNING, expected=expected)
 
 
 def _find_conflict(cluster: DeclaredCluster, host: Host, key: str, value: Any, reader: SettingsReader) -> str:

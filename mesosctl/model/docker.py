@@ -15,9 +15,14 @@ from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
 
+# Docker starts with any value for these `log-opts`, and only fails when it starts a container.
+_LOG_OPTIONS = {
+    "max-size": Text("a size such as 50m", r"(?=.*[1-9])[0-9]+(\.[0-9]+)? ?[kKmMgGtTpP]?[iI]?[bB]?"),
+    "max-file": Text("a whole number above 0", r"[1-9][0-9]*"),
+}
 DAEMON_SETTINGS = MapOf(
     Text("a key of Docker's daemon.json, with hyphens as in data-root", r"[a-z][a-z0-9-]*"),
-    JsonValue(text_keys=("log-opts",), kinds={"data-root": form.DIRECTORY, "live-restore": BOOLEAN}),
+    JsonValue(text_keys=("log-opts",), kinds={"data-root": form.DIRECTORY, "live-restore": BOOLEAN, **_LOG_OPTIONS}),
     "a mapping with the keys of Docker's daemon.json",
 )
 

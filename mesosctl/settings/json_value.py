@@ -9,7 +9,7 @@ from typing import Any
 
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import BOOLEAN, Kind, Wrong
-from mesosctl.settings.reader import KeyPath, SettingsReader
+from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
 
 class JsonValue(Kind):
@@ -34,7 +34,7 @@ class JsonValue(Kind):
             for key, value in node.entries.values():
                 reader.record_position((*path, key.text), key.mark)
                 values[key.text] = self.read(value, (*path, key.text), reader)
-            return values
+            return INVALID if INVALID in values.values() else values
         if isinstance(node, nodes.Sequence):
             return [self.read(item, path, reader) for item in node.items]
 

@@ -41,6 +41,9 @@ def test_values_keep_their_types_and_a_host_overrides_the_cluster():
         (declare("proxies: {}", "proxy: {http: 'http://p:1'}"), "proxy.tools.docker"),
         (declare("data_root: /srv/d"), "data_root"),
         (declare("data-root: [a]"), "is a list"),
+        (declare("log-opts: {max-size: lots}"), "a size such as"),
+        (declare("log-opts: {max-size: 0m}"), "a size such as"),
+        (declare("log-opts: {max-file: 0}"), "above 0"),
     ],
 )
 def test_a_conflict_or_a_wrong_value_is_an_error_with_its_line(text, words):
@@ -100,3 +103,13 @@ def test_the_settings_of_a_recorded_host_can_be_put_back_into_an_inventory():
     hosts = {"h1": {"docker_settings": {"mtu": 1400, "debug": True, "group": "7", "dns": None}}}
     text = Document(b"defaults: 2\n").with_key(("host_settings",), hosts, format_flow(hosts)).data.decode()
     assert read_inventory(text).cluster.hosts[0].docker_settings == hosts["h1"]["docker_settings"]
+
+
+@pytest.mark.parametrize(
+    ("options", "more", "count"),
+    [("max-size: 1.5g", "", 1), ("max-file: 3", "tasks: {log_size: 0B}", 0), ("tag: a", "", 0)],
+)
+def test_log_limits_that_tasks_do_not_get_cause_a_warning(options, more, count):
+    loaded = read_inventory(declare(f"log-opts: {{{options}}}", f"defaults: 3\n{more}"))
+    assert not loaded.errors
+    assert sum("tasks.log_size" in problem.expected for problem in loaded.problems) == count
