@@ -110,7 +110,7 @@ class StageRun:
             if failed_host:
                 failure = (
                     rolling.make_tasks_spared_failure(failed_host)
-                    if ends_tasks
+                    if ends_tasks or states[names[0]].restarts_alone
                     else rolling.make_held_back_failure(failed_host)
                 )
                 for host in batch:

@@ -9,11 +9,18 @@ from typing import Any
 from mesosctl.settings import formats as form
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.json_value import JsonValue
-from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, Text, one_of
+from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, Text, Wrong, one_of
 from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
+
+
+def _refuse_underscores(key: str) -> str:
+    if "_" in key:
+        raise Wrong(suggestion=key.replace("_", "-"))
+    return key
+
 
 # Docker starts with any value for these `log-opts`, and only fails when it starts a container.
 _LOG_OPTIONS = {
@@ -21,7 +28,7 @@ _LOG_OPTIONS = {
     "max-file": Text("a whole number above 0", r"[1-9][0-9]*"),
 }
 DAEMON_SETTINGS = MapOf(
-    Text("a key of Docker's daemon.json, with hyphens as in data-root", r"[a-z][a-z0-9-]*"),
+    Text("a key of Docker's daemon.json", r"[a-z][a-z0-9_-]*", _refuse_underscores),
     JsonValue(text_keys=("log-opts",), kinds={"data-root": form.DIRECTORY, "live-restore": BOOLEAN, **_LOG_OPTIONS}),
     "a mapping with the keys of Docker's daemon.json",
 )

@@ -517,7 +517,7 @@ HTTP_URL = Text("an http or https address", parse=parse_http_url)
 MIRROR = Text("an address such as https://mirror.example.com:5000", parse=parse_mirror)
 PACKAGE = Text("a package name", r"[A-Za-z0-9][A-Za-z0-9.+_:~-]*(=[A-Za-z0-9.+_:~-]+)?")
 # apt takes a final hyphen as a request to remove the package.
-PACKAGE_NAME = Text("a package name without a version", r"[A-Za-z0-9]([A-Za-z0-9.+_-]*[A-Za-z0-9+])?")
+PACKAGE_NAME = Text("a plain package name such as nfs-common", r"[A-Za-z0-9]([A-Za-z0-9.+_-]*[A-Za-z0-9+])?")
 REPOSITORY = Text(
     "an http or https address, for apt with suite and components", r"https?://[^\s\[\]]+( [A-Za-z0-9./_-]+)*"
 )

@@ -12,6 +12,7 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Brief, Purpose, Topic
+from mesosctl.model.shared_files import DATA_ROOT_DROP_IN
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Command, File, Resource
 from mesosctl.settings.references import may_contain_secret
@@ -50,7 +51,7 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
         restarts=engine.service if change.restarts and engine.running and not moves_at_once else "",
         files=tuple(File(path=path, content=text) for path, text in script.list_files(change.new).items() if text),
         diff="\n".join(_list_diff_lines(engine.config, change)),
-        purpose=_describe_change(change, is_running=engine.running),
+        purpose=_describe_change(change, facts),
     )
     return [command]
 
@@ -67,7 +68,7 @@ def build_first_start(cluster: Cluster, host: Host, facts: Facts, change: Daemon
         name=f"first start of Docker with {engine.config}",
         check=f"{preamble}daemon_pid >/dev/null && answers && {check}",
         apply=preamble + apply,
-        purpose=_describe_change(change, is_running=False),
+        purpose=_describe_change(change, facts),
     )
     return [command]
 
@@ -121,12 +122,18 @@ def _adopt_proxies(change: DaemonChange, text: str) -> DaemonChange:
     return replace(change, old=old, new=new)
 
 
-def _describe_change(change: DaemonChange, *, is_running: bool) -> Purpose:
+def _describe_change(change: DaemonChange, facts: Facts) -> Purpose:
     if list(change.needs) == [LIVE_RESTORE] and change.new.settings.get(LIVE_RESTORE):
         return _LIVE_RESTORE_PURPOSE
     keys = ", ".join(change.needs) or "settings"
+    if DATA_ROOT in change.needs and DATA_ROOT in change.new.declared and facts.init == "systemd":
+        keys += f" (and write {DATA_ROOT_DROP_IN})"
+
+    is_running = facts.docker_engine.running
     if change.restarts and is_running:
         return Purpose(Topic.SERVICES, f"restart Docker to change its {keys}", _UNDO)
+    if change.needs and is_running:
+        return Purpose(Topic.SYSTEM, f"reload Docker to change its {keys}", _UNDO)
     return Purpose(Topic.SYSTEM, f"change Docker's {keys}", _UNDO)
 
 

@@ -113,3 +113,13 @@ def test_log_limits_that_tasks_do_not_get_cause_a_warning(options, more, count):
     loaded = read_inventory(declare(f"log-opts: {{{options}}}", f"defaults: 3\n{more}"))
     assert not loaded.errors
     assert sum("tasks.log_size" in problem.expected for problem in loaded.problems) == count
+
+
+def test_a_key_with_underscores_gets_dockers_spelling_as_a_suggestion():
+    [error] = read_inventory(declare("insecure_registries: [r]")).errors
+    assert error.suggestion == "insecure-registries"
+
+
+@pytest.mark.parametrize(("settings", "words"), [("debug: true", "reload Docker"), ("data-root: /srv/d", "root.conf")])
+def test_the_plan_mentions_a_reload_and_the_drop_in(settings, words):
+    assert words in engine.resources(*make_agent(declare(settings)))[0].purpose.action

@@ -64,7 +64,7 @@ class Played:
 
     def apply(self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, *, unlock: bool) -> None:
         self.turns[-1][1][:] = [f"{'undo ' if mode.revert else ''}{item.id}" for item in resources]
-        if host.name in self._broken and any(isinstance(item, Service) for item in resources):
+        if host.name in self._broken and any(isinstance(item, Service) or item is SETTINGS for item in resources):
             self.fail(host, stage, HostFailure(cause="resource", message="it does not start"))
 
     def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool) -> ResultReader:
@@ -145,3 +145,11 @@ def test_a_plan_shows_everything_in_one_go(revert: bool) -> None:
 
 def test_a_command_that_restarts_docker_takes_one_host_at_a_time() -> None:
     assert Played(30, idle=["a0", "a1"]).take([SETTINGS]) == [["a0", "a1"], *([f"a{n}"] for n in range(2, 30))]
+
+
+def test_a_host_whose_command_has_not_run_is_not_warned_of_new_files() -> None:
+    run = Played(2, broken=["a0"])
+    assert run.take([SETTINGS]) == [["a0"]]
+    failure = run.report.hosts["a1"].failure
+    assert failure
+    assert (failure.cause, failure.fix) == ("held-back", "fix the failure of a0, and run this again")

@@ -548,3 +548,12 @@ async def test_every_route_has_the_same_diagnosis(api: Api) -> None:
     assert [each["id"] for each in (await api("GET", "/v2/diagnoses?id=shop")).json["diagnoses"]] == ["/shop"]
     assert (await api("GET", "/v2/diagnoses?troubled=true")).json["diagnoses"] == []
     assert (await api("GET", "/v2/diagnoses?status=sad")).status == 422
+
+
+def test_an_app_that_waits_for_a_gpu_is_told_that_none_is_free() -> None:
+    world = World()
+    world.put(APP | {"gpus": 1})
+    world.clock.advance(1)
+    world.offer(resources="cpus:4;mem:1024;ports:[31000-31009]")
+    (symptom,) = diagnosis(world).symptoms or ()
+    assert "free GPUs" in symptom.fix

@@ -311,6 +311,8 @@ def _suggest_crash_fix(failing: FailingInstances) -> str:
 def _suggest_placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
     if obstacle.fix:
         return obstacle.fix
+    if any(shortage.resource == "gpus" for shortage in obstacle.shortages):
+        return "no agent has enough free GPUs; stop a task that uses some, or add an agent with GPUs"
     lacks_cpus = any(shortage.resource == "cpus" for shortage in obstacle.shortages)
     if lacks_cpus and not isinstance(app, Pod) and app.cpus == 1:
         return (
