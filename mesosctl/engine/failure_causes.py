@@ -96,7 +96,7 @@ KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
         "package-unknown",
         ("Unable to locate package", "has no installation candidate", "No match for argument", "No package "),
-        "the host's package sources do not contain it: check its name, and the inventory's repository and proxy",
+        "the host's package sources do not contain it: check the inventory's `packages`, repository and proxy",
     ),
 )
 """Each row has a cause's id, the texts that the host's tools print in that case, and the fix.

@@ -202,7 +202,8 @@ def advise_on_shared_files(descriptions: Iterable[str]) -> str:
         return ""
 
     files = paths[0] if len(paths) == 1 else f"{paths[0]} or other shared files"
+    key = next(file.switch for file in SHARED_FILES if file.matches(paths[0])) or "unmanaged_files"
     return (
-        f"if a program such as Puppet manages {files}, an inventory key can leave each file to that program; see "
-        "`mesosctl explain docs/reference/shared-files.md`"
+        f"if a program such as Puppet manages {files}, an inventory key like `{key}` can leave each file to that "
+        "program; see `mesosctl explain docs/reference/shared-files.md`"
     )

@@ -126,7 +126,7 @@ def _find_obstacle(cluster: Cluster, facts: Facts, state: DaemonState) -> str:
         return "the engine is part of a swarm"
 
     if "docker.live_restore" in cluster.origins.edition:
-        advice = 'You can add "live-restore": true to `docker.settings`, or with the tool that manages that file'
+        advice = 'You can add "live-restore": true to that file or to `docker.settings`'
         if state.live_restore == "on" and LIVE_RESTORE not in state.settings:
             return f"somebody has removed it from {engine.config}. {advice}"
         if not state.live_restore and not is_free_for_defaults(cluster, engine):

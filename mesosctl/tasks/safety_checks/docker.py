@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.docker import daemon_change, daemon_json
 from mesosctl.tasks.docker import repository as docker_repository
-from mesosctl.tasks.docker.daemon_keys import Needs
+from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, Needs, get_key
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -100,23 +100,31 @@ def find_settings_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterat
 
 
 def _refuse_harmful_change(host: str, engine: DockerFacts, change: daemon_change.DaemonChange) -> Iterator[Problem]:
+    drain = f"run `mesosctl drain {host}`, and stop the host's other containers"
+    resume = f"Then run `mesosctl bootstrap --limit {host}` and `mesosctl undrain {host}`"
+    fix = f"{drain}. {resume}"
+
     if engine.has_data and (keys := change.list_keys(Needs.NO_DATA)):
         what = f"a change of {', '.join(keys)} would hide Docker's containers, images and volumes"
-        fix = (
-            f"keep the present value in the host's `docker_settings`. Or run `mesosctl drain {host}`, and then either "
-            "move Docker's data while it is stopped, or leave the data behind"
-        )
-        yield Problem("docker-data", (host,), what, fix, may_be_accepted=True)
+        keep = "keep the present value in the host's `docker_settings`"
+        recipe = f"{keep}. Or {drain}. {_advise_on_data(engine, change)}. {resume}"
+        yield Problem("docker-data", (host,), what, recipe, may_be_accepted=True)
+        fix = f"{drain}. Move any data that you need. {resume}"
 
     if change.drain_reason and engine.info.get("ContainersRunning"):
-        fix = (
-            f"run `mesosctl drain {host}`, and stop the host's other containers. Then run "
-            f"`mesosctl bootstrap --limit {host}` and `mesosctl undrain {host}`"
-        )
         yield Problem("docker-containers", (host,), change.drain_reason, fix)
     elif change.restarts and engine.running and not (engine.info or engine.pending_change):
         what = "Docker is not responding, so a restart for its new settings might stop containers"
         yield Problem("docker-settings", (host,), what, f"see its log on the host: journalctl -u {engine.service}")
+
+
+def _advise_on_data(engine: DockerFacts, change: daemon_change.DaemonChange) -> str:
+    if change.list_keys(Needs.NO_DATA) != [DATA_ROOT]:
+        return "Save the data that you need, and accept that the rest stays behind"
+    key = get_key(DATA_ROOT)
+    source = engine.info.get(key.reported_as) or change.old.settings.get(DATA_ROOT, key.default)
+    target = change.new.settings.get(DATA_ROOT, key.default)
+    return f"To keep the data, stop docker.socket and docker.service, and move the content of {source} to {target}"
 
 
 def _explain_unusable_engine(engine: DockerFacts) -> str:

@@ -7,6 +7,7 @@ import pytest
 
 from mesosctl.inventory.document import Document
 from mesosctl.inventory.yaml_text import format_flow
+from mesosctl.model.shared_files import DAEMON_JSON, advise_on_shared_files
 from mesosctl.resources.types import concerns_foreign_service
 from mesosctl.tasks.docker import daemon_change, daemon_json, engine
 from mesosctl.tasks.safety_checks.docker import find_settings_refusals
@@ -123,3 +124,14 @@ def test_a_key_with_underscores_gets_dockers_spelling_as_a_suggestion():
 @pytest.mark.parametrize(("settings", "words"), [("debug: true", "reload Docker"), ("data-root: /srv/d", "root.conf")])
 def test_the_plan_mentions_a_reload_and_the_drop_in(settings, words):
     assert words in engine.resources(*make_agent(declare(settings)))[0].purpose.action
+
+
+def test_the_refusal_of_another_data_root_lists_every_step():
+    refusal, _ = find_settings_refusals(*make_agent(declare("data-root: /srv/d"), **BUSY))
+    for step in ("mesosctl drain h1", "docker.socket", "/var/lib/docker to /srv/d", "--limit h1", "undrain h1"):
+        assert step in refusal.fix
+
+
+@pytest.mark.parametrize(("path", "key"), [(DAEMON_JSON, "unmanaged_files"), ("/etc/hosts", "hosts_file: false")])
+def test_the_advice_on_an_edited_file_has_the_key_that_leaves_it_alone(path, key):
+    assert f"`{key}`" in advise_on_shared_files([f"settings in {path}"])
