@@ -22,7 +22,7 @@ class ImageMode(StrEnum):
     CACHED = "cached"
     """Use the image that has the tag on the agent."""
     REFRESH = "refresh"
-    """Pull the tag again. If that fails, use the image that has the tag, or else the requested image."""
+    """Pull the tag again. If that fails, prefer the requested image, unless an operator has pulled another."""
     PINNED = "pinned"
     """Use the requested image, wherever the tag points now."""
     KEEP = "keep"

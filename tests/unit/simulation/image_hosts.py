@@ -25,6 +25,7 @@ def read_build(reference: str) -> int:
 class Registry:
     latest: int = 0
     is_up: bool = True
+    error: str = "the registry is down"
 
 
 class ImageHost:
@@ -70,7 +71,7 @@ class ImageHost:
 
     async def pull(self, reference, executor, answer_seconds=None):
         if not self._registry.is_up:
-            raise LaunchError("the registry is down")
+            raise LaunchError(self._registry.error)
         if reference == "web":
             build = self.tagged = self._registry.latest
         else:

@@ -84,7 +84,7 @@ class Site:
         earlier = self.releases[target]
         pinned = read_build(self.marathon.images.find("/web", target).image.id)
         assert pinned in earlier.values()
-        await self._return_to(target)
+        await self.return_to(target)
 
         wrong = [name for name, build in self.running.items() if build not in (pinned, earlier[name])]
         assert self._is_incomplete() == bool(wrong)
@@ -93,14 +93,14 @@ class Site:
             # Follow the advice: provide the build, and repeat the rollback without naming a version.
             for host in self.hosts.values():
                 host.builds.add(pinned)
-            await self._return_to(self.marathon.images.list_earlier_builds(self.spec)[0].configuration)
+            await self.return_to(self.marathon.images.list_earlier_builds(self.spec)[0].configuration)
             assert set(self.running.values()) == {pinned}
             assert not self._is_incomplete()
 
     def _is_incomplete(self) -> bool:
         return WarningCode.WITHDRAWN_BUILD in [each.code for each in list_image_warnings(self.marathon, self.spec)]
 
-    async def _return_to(self, configuration: str) -> None:
+    async def return_to(self, configuration: str) -> None:
         if self.marathon.images.has_other_image(self.spec, configuration):
             planned = self.marathon.plan_update(self.marathon.root, self.marathon.root, restart={"/web"})
             self.marathon.commit_update(planned._replace(image_sources={"/web": configuration}), force=False)
@@ -129,5 +129,24 @@ def test_the_requested_build_runs_or_a_warning_says_why_not(seed: int, tmp_path:
             for _ in range(random.randint(0, 3)):
                 site.change_images()
             await (site.roll_back() if site.releases and random.random() < 0.4 else site.release())
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_failed_pull_does_not_bring_back_a_withdrawn_build(seed: int, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        site = Site(Random(seed), tmp_path)
+        for build in (1, 2):
+            site.registry.latest = build
+            await site.release()
+        await site.return_to(min(site.releases))
+
+        site.registry.is_up, site.registry.error = False, "http: server gave HTTP response to HTTPS client"
+        for _ in range(2):
+            await site.release()
+            assert site.running == {"a1": 1, "a2": 1}
+        (warning,) = list_image_warnings(site.marathon, site.spec)
+        assert "insecure-registries" in warning.fix
 
     asyncio.run(scenario())

@@ -90,7 +90,13 @@ class MovingTags:
             problem = await self._pull_once(name, request.release, executor)
         except DownloadStalled as error:
             problem = str(error)
-        return (fallback if problem else None), problem
+        if not problem:
+            return None, ""
+
+        # A rollback leaves the tag on the withdrawn build. Only an operator's own pull outranks what the app runs.
+        if tagged and self._was_pulled_here(name, tagged):
+            fallback = await self._find_requested(name, request.image, executor) or tagged
+        return fallback, problem
 
     async def _pull_once(self, name: str, release: str, executor: ExecutorRecord) -> str:
         """Pull the tag, unless another instance of the release has tried that. Return why it has failed, or ""."""

@@ -53,6 +53,8 @@ def list_image_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarnin
     other_hosts = {host for host, image in builds if not image.is_same(pin.image)}
     problem = pin.image.problem or max((image.problem for _, image in builds), default="")
     fix = f"once all agents can get the image, run: mesosctl app restart {spec.id}"
+    if "HTTP response to HTTPS client" in problem:
+        fix = f"list a plain-HTTP registry in the inventory's docker.settings.insecure-registries; {fix}"
     if other_hosts:
         message = f"its instances on {min(other_hosts)} run another build of {name} than the others"
         yield AppWarning(
