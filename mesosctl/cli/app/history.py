@@ -84,6 +84,8 @@ def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
 
     if not lines or version.change == "rolled-back":
         lines.insert(0, version.change.replace("-", " ") or "oldest stored version")
+    if version.had_other_build:
+        lines[0] += " (ran another image than now)"
 
     yield version.version, format_age(version.version), version.by or "-", "yes" if version.failed else "-", lines[0]
     for line in lines[1:]:

@@ -46,6 +46,8 @@ class SpecVersion:
     """The user who made this version, if Marathon knows."""
     failed: bool
     """Whether instances of this version have crashed or were unhealthy, or its deployment was cancelled."""
+    had_other_build: bool = False
+    """Whether a tag such as `latest` stood for another image than the app runs now."""
 
 
 @frozen(kw_only=True)
@@ -139,6 +141,7 @@ class VersionHistory:
         events_by_version = {
             event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES
         }
+        overview = self._marathon.overview(self.id) if self._present.get("container") else None
         for name, earlier in list(zip_longest(self.names, self.names[1:]))[:limit]:
             event = events_by_version.get(name, EventAnswer())
             changed_fields: list[FieldChange] = []
@@ -165,6 +168,7 @@ class VersionHistory:
                 differences=() if change == "created" else tuple(changed_fields),
                 by=event.by,
                 failed=name in self.failed,
+                had_other_build=overview is not None and name in overview.differing_builds,
             )
 
     def find_version(self, text: str) -> str:
