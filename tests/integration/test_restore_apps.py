@@ -162,8 +162,8 @@ def test_only_the_instance_that_has_lost_its_volumes_is_restored(cluster: Site) 
     assert "volume start-empty" in cluster.run(f"app update {app} mem=24 --stable 0")
 
     cluster.kill_after_one_volume(f"restore lost.backup --app {app}")
-    cluster.run("backup later.backup --volumes")
-    assert "lacks the lost volume" in cluster.run(f"restore later.backup --app {app}", ExitCode.REFUSED)
+    assert "the volume is lost" in cluster.run("backup lost.backup --volumes --keep 1", ExitCode.FAILED)
+    assert "lacks the lost volume" in cluster.run(f"restore lost.backup.partial --app {app}", ExitCode.REFUSED)
     held, replica = cluster.residents(app)
     assert held["stopped"]
 

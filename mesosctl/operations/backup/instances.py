@@ -113,7 +113,8 @@ def find_instances_starting_empty(
         for _, id, instance in trees.iter_instances(restored)
         if _has_volumes(instance) and trees.can_stay(instance, known_agents, on_agents)
     }
-    return [instance for instance in unsaved if instance.instance not in ids_with_volumes]
+    held_ids = {id for _, id, record in trees.iter_instances(restored) if awaits_restore(record)}
+    return [instance for instance in unsaved if instance.instance not in ids_with_volumes | held_ids]
 
 
 def find_unfilled_instances(data: Data, reason: str = HOLD_REASON_PREFIX) -> set[str]:

@@ -12,7 +12,9 @@ from enum import StrEnum
 
 from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.backup.contents import UnsavedInstance
+from mesosctl.operations.backup import trees
+from mesosctl.operations.backup.contents import Data, UnsavedInstance
+from mesosctl.operations.backup.instances import awaits_restore
 from mesosctl.operations.backup.saving import BackupWritten
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, advise_finishing_restore
 from mesosctl.support.text import host_list, list_some
@@ -29,6 +31,8 @@ class Gap(StrEnum):
     """The backup ended early, because an instance that it had stopped did not start again, or because a host failed."""
     BEING_RESTORED = "being-restored"
     """An unfinished restore had filled the volumes only in part."""
+    LOST = "lost"
+    """The volumes were lost with their host, and the instance was waiting for a restore."""
 
 
 _EXPLANATIONS: dict[str, str] = {
@@ -36,6 +40,7 @@ _EXPLANATIONS: dict[str, str] = {
     Gap.NOT_STOPPED: "no instance is stopped while another with a volume is unavailable",
     Gap.CUT_SHORT: "no instance is stopped after another has failed",
     Gap.BEING_RESTORED: f"held for {UNFINISHED_RESTORE}",
+    Gap.LOST: "the volume is lost, and has not been restored yet",
 }
 
 
@@ -108,3 +113,12 @@ def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
         yield "once it works, run this again"
     if held := select_by_gap(Gap.BEING_RESTORED):
         yield advise_finishing_restore(held[0].app)
+    if lost := select_by_gap(Gap.LOST):
+        yield f"`mesosctl app show {lost[0].app}` says how to restore the lost volume, or to start without it"
+
+
+def list_lost_instances(data: Data) -> Iterator[UnsavedInstance]:
+    """Yield the instances that await a restore. A backup without them must not displace the one that has their data."""
+    for _, id, record in trees.iter_instances(data):
+        if record["goal"] != "Decommissioned" and awaits_restore(record):
+            yield UnsavedInstance(app=record["app"][0], instance=id, host="", reason=Gap.LOST)

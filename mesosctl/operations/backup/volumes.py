@@ -151,7 +151,9 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             )
 
         marathon_volumes = list(instances.list_volumes(self.contents.data))
-        require_matches([volume.app for volume in marathon_volumes], self.selection, "the cluster")
+        lost = list(partial.list_lost_instances(self.contents.data))
+        apps = [volume.app for volume in marathon_volumes] + [instance.app for instance in lost]
+        require_matches(apps, self.selection, "the cluster")
 
         # Ask the agents which volumes they have (their "holdings"), and ask Marathon which instances use the volumes.
         # `volume_users` combines both answers.
@@ -166,6 +168,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         selected = [volume for volume in marathon_volumes if is_selected(volume.app, self.selection)]
         unsaved = self._list_instances_being_restored(selected, volume_users)
         being_restored = {instance.app for instance in unsaved}
+        unsaved += [item for item in lost if is_selected(item.app, self.selection) and item.app not in being_restored]
 
         chosen: list[tuple[InstanceToSave, list[OwnedVolume]]] = []
         for instance_volumes in _group_by_instance([volume for volume in selected if volume.app not in being_restored]):

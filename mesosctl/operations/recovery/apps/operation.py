@@ -485,7 +485,7 @@ def _require_available(apps: Sequence[AppPlan]) -> None:
         if app.still_held:
             raise RefusedError(
                 f"the backup lacks the lost volume of {app.saved.id}; nothing was changed",
-                fix="use one that was made with --volumes before the loss. A later backup keeps it as FILE.kept-DATE",
+                fix="use one that was made with --volumes before the loss. Without --keep, that is now FILE.kept-DATE",
             )
         if app.unavailable and app.saved.instances:
             site = app.unavailable[0].site
