@@ -124,13 +124,16 @@ class Residents:
         document = self._marathon.request("POST", PATH, body)
         return decode_answer(document, Resident, self._marathon.url)
 
-    def hold(self, instance: str, reason: str, seconds: float | None = None, incarnation: int | None = None) -> None:
+    def hold(
+        self, instance: str, reason: str, seconds: float | None = None, incarnation: int | None = None, source: str = ""
+    ) -> None:
         """Keep the instance stopped until `release` is called, or until a lease of `seconds` expires.
 
         If the instance has no volumes yet, Marathon creates them now. With `incarnation`, Marathon refuses if the
-        instance has been started since it had that incarnation.
+        instance has been started since it had that incarnation. `source` describes the backup of a restore.
         """
-        self._post_action(instance, "hold", {"reason": reason, "seconds": seconds, "incarnation": incarnation})
+        action = f"hold?source={quote(source, errors='replace')}" if source else "hold"
+        self._post_action(instance, action, {"reason": reason, "seconds": seconds, "incarnation": incarnation})
 
     def release(self, instance: str, reason: str = "") -> None:
         """End the hold, so that the instance runs again unless it is suspended.

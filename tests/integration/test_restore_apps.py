@@ -133,6 +133,7 @@ def test_after_an_interruption_nothing_starts_until_a_second_run_has_filled_all_
 
     cluster.kill_after_one_volume(f"restore four.backup --app {app} --replace-volume")
     assert [(instance["stopped"], instance["heldFor"]) for instance in cluster.residents(app)] == [(True, HOLD)] * 2
+    cluster.marathon.until(lambda: "repeat it with four.backup" in str(cluster.marathon.get("/v2/diagnoses").json))
     assert "was interrupted" in cluster.run(f"restore four.backup --app {app}", ExitCode.REFUSED)
     cluster.run(f"restore four.backup --app {app} --replace-volume")
     assert cluster.last_starts(app) == cluster.rows(app, "log") == ["a", "b"]

@@ -308,7 +308,8 @@ def restore(
         # During the restore, Marathon keeps each instance stopped until its volumes have been filled. Marathon shows
         # this text as the reason. `archive.made` is the time of the backup.
         hold_reason = instances.format_hold_reason(archive.made)
-        saved_volumes = SavedData(archive.volumes, streams, hold_reason, meter=show_transfer_progress)
+        source = f"{file.name} (made on {archive.when})"
+        saved_volumes = SavedData(archive.volumes, streams, hold_reason, source=source, meter=show_transfer_progress)
 
     # With --app, restore only those apps. Otherwise restore the whole cluster, further below.
     if apps:

@@ -375,6 +375,8 @@ class SavedData:
     hold_reason: str
     """The text that identifies this restore's holds in Marathon. The held instances are waiting for their data."""
     meter: Meter = show_no_progress
+    source: str = ""
+    """The backup's name and time, for messages."""
 
     def size_of(self, volume: SavedVolume) -> int:
         """Return how many bytes a volume will take on a disk.

@@ -36,7 +36,8 @@ Those holds never expire, because the volumes may be only half restored.
 
 def advise_finishing_restore(app: str) -> str:
     """Return the advice for an app that is still held by an unfinished `restore --app`."""
-    return f"unless that still runs, repeat it with the same file: mesosctl restore FILE --app {app} --replace-volume"
+    command = f"mesosctl restore FILE --app {app} --replace-volume"
+    return f"unless that still runs, repeat it with the same file (see `mesosctl app show {app}`): {command}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -385,7 +385,7 @@ class Refill:
         self._context.record_change(f"an instance of {app} held")
 
         if instance:
-            _hold(residents, instance)
+            _hold(residents, instance, self._data.source)
         else:
             instance = residents.add(app, HOLD, seconds=None)
 
@@ -405,7 +405,7 @@ class Refill:
         self._context.record_change(f"{instance.id} held")
         if not instance.held_for:
             self._newly_held.append(instance)
-        _hold(residents, instance)
+        _hold(residents, instance, self._data.source)
 
     def _fill_instance(self, saved: SavedInstance, instance: Resident) -> None:
         """Copy the data of a saved instance into the volumes of `instance`, and give it the saved host name."""
@@ -473,10 +473,10 @@ def _choose_reason(instance: Resident) -> str:
     return LOST_VOLUME_HOLD if instance.awaits_restore else HOLD
 
 
-def _hold(residents: Residents, instance: Resident) -> None:
+def _hold(residents: Residents, instance: Resident, source: str) -> None:
     # Somebody may have started a held instance since the plan was made. Its new data must not be replaced unasked.
     incarnation = instance.incarnation if instance.awaits_restore else None
-    residents.hold(instance.id, _choose_reason(instance), incarnation=incarnation)
+    residents.hold(instance.id, _choose_reason(instance), incarnation=incarnation, source=source)
 
 
 def _is_out_of_service(resident: Resident) -> bool:

@@ -128,7 +128,11 @@ class ResidentRoutes:
     async def hold(self, request: web.Request) -> web.Response:
         """Stop the instance and keep it stopped, for `seconds` if given. Repeating the request renews the hold."""
         call, instance = await _read_body(request, _HoldCall), self._get_instance(request)
-        self._context.marathon.residents.hold(instance, Hold(call.reason, call.seconds), call.incarnation)
+        # This is not a field of the body, because earlier releases refuse unknown fields.
+        source = request.query.get("source", "")[:255]
+        self._context.marathon.residents.hold(
+            instance, Hold(call.reason, call.seconds, source=source), call.incarnation
+        )
         return await self._respond_when_stored(request, instance.id)
 
     async def release(self, request: web.Request) -> web.Response:

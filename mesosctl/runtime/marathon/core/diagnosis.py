@@ -530,7 +530,8 @@ class Diagnoser:
             return Obstacle("secret", problem)
         # A client can hold an instance stopped on purpose, for example during a backup.
         if hold := next((instance.hold for instance in queued if instance.hold), None):
-            return Obstacle("held", f"it is held stopped for {hold.reason}")
+            advice = f"; if the restore was interrupted, repeat it with {hold.source}" if hold.source else ""
+            return Obstacle("held", f"it is held stopped for {hold.reason}{advice}")
         return None
 
     def _diagnose_unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:

@@ -202,6 +202,8 @@ class Hold(msgspec.Struct, frozen=True):
 
     A `LOST_VOLUME_HOLD` has the lost host here until a restore begins, so that Marathon 0.8 creates no volumes either.
     """
+    source: str = ""
+    """Describes the backup from which the volumes are being filled, for whoever has to finish the restore."""
 
 
 class Relocation(msgspec.Struct, frozen=True):
