@@ -197,7 +197,7 @@ class MovingCluster:
 
     def _serve(self, name, instance, body):
         context = SimpleNamespace(marathon=self.site.marathon, writer=SimpleNamespace(flush=_flush))
-        request = SimpleNamespace(match_info={"instance": instance}, json=body)
+        request = SimpleNamespace(match_info={"instance": instance}, json=body, query={})
         try:
             getattr(routes.ResidentRoutes(context), name)(request).send(None)
         except StopIteration as answered:

@@ -331,10 +331,14 @@ def test_an_interrupted_restore_of_a_held_instance_never_touches_its_replica(loa
     assert step > 8
 
 
-def test_a_held_instance_blocks_no_backup_and_its_last_backup_is_kept(world, loaded):
-    world.back_up("/")
+@pytest.mark.parametrize("selection", [("/",), ("/", "/etcd/e1")])
+def test_a_backup_without_a_held_instance_saves_the_others_and_is_partial(world, loaded, selection):
+    world.back_up("/", keep=1)
     world.lose("a1")
     give_up_volumes(world.context, loaded.host("a1"), ["a1"], holds=True)
-    written = world.back_up("/")
-    assert [volume.app for volume in written.contents.volumes] == ["/etcd/e2", "/etcd/e3"]
-    assert len(read(written.kept.path).volumes) == 3
+    with pytest.raises(MesosctlError, match="It lacks /etcd/e1: the volume is lost"):
+        world.back_up(*selection, keep=1)
+    file = Path(f"{FILE}.partial")
+    assert (list(saved_rows(file)), gaps(file)) == (["/etcd/e2", "/etcd/e3"], {"/etcd/e1": "lost"})
+    assert len(read(FILE).volumes) == 3
+    assert not world.back_up("/etcd/e2").contents.unsaved
