@@ -301,7 +301,7 @@ def test_services_of_a_dead_host_are_not_said_to_run(rules: Rules) -> None:
     service, node = 'up{host="m1",job="marathon"}', 'up{host="m1",job="node"}'
     rules.check({service: "1x3 0x95", node: "1x4 0x94"}, "ServiceNotAnswering", NEVER)
     down = [({"host": "m1", "job": "node", "severity": "critical"}, "m1 does not answer. Next: mesosctl doctor")]
-    rules.check({node: "0x9"}, "HostDown", {"2m": down})
+    rules.check({node: "0x9"}, "HostDown", {"2m": down, "4m": []})
     firing = [({"host": "m1", "job": "marathon", "severity": "critical"}, "marathon runs on m1, but does not answer")]
     rules.check({service: "0x9", node: "1x9"}, "ServiceNotAnswering", {"1m": firing})
 

@@ -248,3 +248,10 @@ def test_test_alert_is_delivered_once_both_webhooks_have_accepted_it(
 def test_alert_test_without_receivers_says_what_to_set(tmp_path: Path, capsys) -> None:
     code, error = cli(tmp_path, inventory(None, secure=False), capsys, "alert test")
     assert (code, "monitoring.alerts.webhooks" in error) == (ExitCode.USAGE, True)
+
+
+def test_every_alert_waits_long_enough_for_prometheus_to_keep_it_across_a_restart(tmp_path: Path) -> None:
+    text = "".join(file.content for file in files(load(tmp_path, {"webhooks": ["http://127.0.0.1:1/"]})).values())
+    (grace,) = re.findall(r"for-grace-period=(\d+)s", text)
+    waits = [int(number) * (60 if unit == "m" else 1) for number, unit in re.findall(r" for: (\d+)([ms])", text)]
+    assert min(filter(None, waits)) > int(grace)
