@@ -109,6 +109,13 @@ def is_over(period: Period | None) -> bool:
     return period is not None and server_time.now() * MICROSECONDS > period.until + PRECISION
 
 
+def ends_before(period: Period | None, moment: str) -> bool:
+    """Return whether the period ends before an ISO time from Marathon, even if the clocks differ by a minute."""
+    with suppress(ValueError):
+        return period is not None and period.until / MICROSECONDS + 60 < datetime.fromisoformat(moment).timestamp()
+    return False
+
+
 def format_time(time: int) -> str:
     """Return a time in the format of `docker logs --timestamps`."""
     return f"{_EPOCH + timedelta(microseconds=time):%Y-%m-%dT%H:%M:%S.%f}000Z"

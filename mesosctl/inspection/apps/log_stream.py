@@ -15,7 +15,7 @@ from functools import partial
 
 from mesosctl.clients.log_reader import MIN_PAGE_BYTES, LogReader, LogText
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.log_selection import LogFormatter, LogSelection, format_time, is_over
+from mesosctl.inspection.apps.log_selection import LogFormatter, LogSelection, ends_before, format_time, is_over
 from mesosctl.inspection.apps.logs import LogSource, TaskLogs, add_advice
 from mesosctl.shared.log_pages import MAX_PAGE_BYTES, MICROSECONDS, STREAMS, Mark
 from mesosctl.support.frozen import frozen
@@ -104,6 +104,8 @@ class LogStream:
         if self._selection.is_by_time and not self._task_id_part:
             yield from self._mention_forgotten_tasks()
         for source in self._initial_sources:
+            if ends_before(self._period, source.staged_at):
+                continue
             try:
                 self._open_readers(source)
             except MesosctlError as error:

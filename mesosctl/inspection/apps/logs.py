@@ -47,6 +47,8 @@ class LogSource:
     ended: bool = False
     crashed: bool = False
     """Whether this is the task that failed most recently, and its output should be shown by default."""
+    staged_at: str = ""
+    """When the task was launched, if Marathon tells."""
 
     @property
     def label(self) -> str:
@@ -189,4 +191,6 @@ def _list_current_sources(state: AppState) -> list[LogSource]:
 
 def _make_source(listed: LogSourceAnswer, *, crashed: bool) -> LogSource:
     task = Instance(task=listed.task_id, state="", host=listed.host, agent=listed.agent_id, since=listed.staged_at)
-    return LogSource(task, container=listed.container or "", ended=listed.ended, crashed=crashed)
+    return LogSource(
+        task, container=listed.container or "", ended=listed.ended, crashed=crashed, staged_at=listed.staged_at
+    )

@@ -8,6 +8,7 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import Phase, given, settings
@@ -17,8 +18,11 @@ from mesosctl.clients import log_reader
 from mesosctl.clients.errors import InvalidDefinition
 from mesosctl.clients.log_files import FilePiece
 from mesosctl.clients.log_reader import GAP, LONG_LINE, OLD_MARATHON, ROTATED_AWAY, LogReader, LogText, list_lines
+from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.log_selection import ROUGH_TIME, UNKNOWN_TIME, LogFormatter, LogSelection
+from mesosctl.inspection.apps.log_stream import LogStream
+from mesosctl.inspection.apps.logs import LogSource
 from mesosctl.runtime import log_index
 from mesosctl.runtime.agent import log_rotation, task_logs
 from mesosctl.runtime.agent.log_rotation import Limit, rotate
@@ -347,3 +351,12 @@ def test_a_log_that_lacks_its_beginning_says_when_it_begins():
     note = LogText(ROTATED_AWAY, Mark(9, START, START), is_note=True)
     (shown,) = LogFormatter(LogSelection()).format(note, "log", hides_chatter=False)
     assert "begins at 2023-11-14T22:13:20" in shown.text
+
+
+@pytest.mark.parametrize(("staged_at", "reads"), [("2023-11-14T22:15:00Z", 0), ("2023-11-14T22:13:30Z", 1), ("", 1)])
+def test_a_task_that_began_after_the_period_is_not_read(staged_at, reads):
+    logs = Mock(complete_since=0)
+    logs.list_sources.return_value = [LogSource(Instance("web.1", "", "h3"), staged_at=staged_at)]
+    logs.open_file.side_effect = UsageError("h3 is gone")
+    stream = LogStream(logs, "/web", ["stdout"], "", LogSelection(until="1700000000"), follows=False)
+    assert len(list(stream.read_last_lines())) == reads
