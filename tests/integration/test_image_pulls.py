@@ -135,6 +135,7 @@ def test_latest_is_pulled_for_releases_only(tmp_path: Path, images: Registry) ->
         assert list_builds(marathon, "/web") == [first] * 2
 
         output = run_app(marathon, "restart", "web", "--stable=0")
+        assert list_builds(marathon, "/web") == [first] * 2
         assert f"warning: it runs a cached copy of {name}, which may be outdated" in output
         assert "no progress for 10 s (waiting for the server)" in output
 

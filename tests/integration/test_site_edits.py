@@ -99,6 +99,7 @@ def disturb_docker(host, random):
     host.docker_settings = choose_docker_settings(random) | mistake
     [failure] = host.apply(host.plan("bootstrap"))
     assert "is as it was" in failure.message
+    assert "unable to configure" in failure.message
     assert (host.read_settings(), host.locate("/run/loaded").exists()) == (before, True)
 
     for _ in range(random.randrange(3)):

@@ -66,6 +66,12 @@ def get_key(name: str) -> DaemonKey:
     return KEYS.get(name, DaemonKey())
 
 
+def find_competing_flag(name: str, flags: tuple[str, ...]) -> str:
+    """Return the flag that makes Docker refuse this key in its file, or ""."""
+    # `--insecure-registry` and `insecure-registries` share only a stem.
+    return next((flag for flag in flags if name.startswith(flag.removeprefix("--")[:-1])), "")
+
+
 def find_needs(name: str, old: Any, new: Any, info: dict[str, Any]) -> Needs:
     """Return what the change of one key needs. None is an absent value, and `info` is the output of `docker info`."""
     if name == "features":

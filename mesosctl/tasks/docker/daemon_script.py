@@ -15,7 +15,7 @@ from mesosctl.resources.program import STATE_DIR, read_compact_script
 from mesosctl.tasks.docker import daemon_json, restart
 from mesosctl.tasks.docker.daemon_change import DaemonChange
 from mesosctl.tasks.docker.daemon_json import Settings
-from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, MIRRORS, Needs, get_key
+from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, MIRRORS, Needs, find_competing_flag, get_key
 from mesosctl.tasks.docker.daemon_state import DaemonState
 from mesosctl.tasks.proxy_overrides import commands as proxy_edits
 from mesosctl.templates.filters import sh
@@ -133,9 +133,7 @@ class DaemonScript:
 
     def _collect_reload_defaults(self) -> Settings:
         """Return Docker's own values for the changed keys, because a reload ignores a key that the file lacks."""
-        # Docker refuses a key that is also a flag. `--insecure-registry` and `insecure-registries` share only a stem.
-        flag_stems = tuple(flag.removeprefix("--")[:-1] for flag in self._engine.flags)
-        keys = [key for key in self._keys if not key.startswith(flag_stems)]
+        keys = [key for key in self._keys if not find_competing_flag(key, self._engine.flags)]
         return {key: get_key(key).default for key in keys if get_key(key).needs is Needs.RELOAD}
 
     def _list_drop_in_steps(self, state: DaemonState) -> Iterator[str]:

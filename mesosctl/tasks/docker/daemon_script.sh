@@ -66,7 +66,8 @@ show_rejection() {
 	echo "Docker did not accept the new settings:"
 	if [ "$manager" = systemd ]; then
 		journalctl --sync
-		journalctl --quiet -o cat --since "@$began" -u "$service.service"
+		# With the log driver journald, the unit's log also has the output of containers, but by another transport.
+		journalctl --quiet -o cat --since "@$began" "_SYSTEMD_UNIT=$service.service" _TRANSPORT=stdout + "UNIT=$service.service"
 	else
 		tail -n 20 /var/log/docker.log
 	fi 2>/dev/null | grep -vE "level=(debug|info|warn)|^$service[.]service: [^J]|^(Start|Stop|Failed to start)" | awk '!seen[$0]++' | tail -n 5

@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.docker import daemon_change, daemon_json
 from mesosctl.tasks.docker import repository as docker_repository
-from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, Needs, get_key
+from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, Needs, find_competing_flag, get_key
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -96,7 +96,17 @@ def find_settings_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterat
         elif cluster.merge_docker_settings(host) or engine.own_settings:
             yield Problem("docker-settings", hosts, f"Docker's settings {what}", fix)
     elif engine.path:
-        yield from _refuse_harmful_change(host.name, engine, daemon_change.plan_change(cluster, host, facts))
+        change = daemon_change.plan_change(cluster, host, facts)
+        yield from _refuse_competing_flags(host.name, engine, change)
+        yield from _refuse_harmful_change(host.name, engine, change)
+
+
+def _refuse_competing_flags(host: str, engine: DockerFacts, change: daemon_change.DaemonChange) -> Iterator[Problem]:
+    for key in change.new.declared:
+        if engine.running and (flag := find_competing_flag(key, engine.flags)):
+            what = f"Docker runs with {flag} on its command line, and would reject {key} in {engine.config}"
+            fix = f"remove the flag from Docker's options, run `mesosctl drain {host}`, and restart Docker there"
+            yield Problem("docker-settings", (host,), what, fix)
 
 
 def _refuse_harmful_change(host: str, engine: DockerFacts, change: daemon_change.DaemonChange) -> Iterator[Problem]:

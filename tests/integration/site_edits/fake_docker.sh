@@ -25,6 +25,10 @@ case "${0##*/} $*" in
 	"$(live_restore)" || : >/run/containers-stopped
 	;;
 'docker reload'*) { load && echo reload; } >/run/events || : ;;
+'journalctl --quiet'*)
+	echo 'unable to configure the Docker daemon'
+	case $* in *_TRANSPORT=stdout*) ;; *) seq -f 'line %g of a container' 9 ;; esac
+	;;
 'docker note-writer') echo $PPID >/run/writer ;;
 'docker events'*) cat /run/events ;;
 'docker info'*Swarm*) echo "$(live_restore) inactive 20.10.24 0" ;;

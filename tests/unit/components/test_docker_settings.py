@@ -58,6 +58,8 @@ def test_a_conflict_or_a_wrong_value_is_an_error_with_its_line(text, words):
         (declare("log-driver: local"), BUSY, []),
         (declare("log-driver: local"), {}, ["docker-settings"]),
         (declare("debug: true"), {"settings": "{"}, ["docker-settings"]),
+        (declare("insecure-registries: [r]"), {"flags": ("--insecure-registry",)}, ["docker-settings"]),
+        (declare("debug: true"), {"flags": ("--insecure-registry",)}, []),
         (declare("debug: true, live-restore: false"), BUSY, []),
         (declare("log-driver: local, live-restore: false"), BUSY, ["docker-containers"]),
         (declare("log-driver: local"), BUSY | {"swarm": True}, ["docker-containers"]),
