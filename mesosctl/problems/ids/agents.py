@@ -113,8 +113,8 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "docker-settings",
-        meaning="`docker.settings` cannot be applied, because `daemon.json` is invalid or Docker does not respond.",
-        advice="Repair the file, or see `journalctl -u docker` on the host.",
+        meaning="`daemon.json` is invalid, Docker does not respond, or it has a key of `docker.settings` as a flag.",
+        advice="Repair the file, see `journalctl -u docker` on the host, or restart Docker without the flag.",
     ),
     declare(
         IdKind.REFUSAL,
