@@ -89,6 +89,9 @@ def build_reset_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
         revert=script.preamble + script.format_transaction(),
         postponed=(engine.service,) if may_restart and change.list_keys(Needs.RESTART) else (),
     )
+    if edit := change.old.declared.get(DATA_ROOT):
+        undo = f"{_UNDO}, but keep the folder {edit['after']}"
+        command = replace(command, purpose=Purpose(Topic.SYSTEM, "change Docker's settings", undo))
     return [command]
 
 

@@ -137,3 +137,7 @@ def test_the_refusal_of_another_data_root_lists_every_step():
 @pytest.mark.parametrize(("path", "key"), [(DAEMON_JSON, "unmanaged_files"), ("/etc/hosts", "hosts_file: false")])
 def test_the_advice_on_an_edited_file_has_the_key_that_leaves_it_alone(path, key):
     assert f"`{key}`" in advise_on_shared_files([f"settings in {path}"])
+
+
+def test_a_reset_says_where_dockers_data_stays():
+    assert engine.resources(*make_agent("", **MOVED))[-1].purpose.undo.endswith("keep the folder /srv/d")
