@@ -217,28 +217,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         start_zookeeper = services.make_start_steps()[0]
         start_steps = [start_zookeeper, *_make_client_steps()]
         run(*(step for step in start_steps if step.stage.name in STAGES_BEFORE_MARATHON))
-
-        # Hold the instances before their agents are marked as gone, or Marathon would replace them by empty ones.
         marathon_steps = [step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON]
-        if plan.keeps_stopped:
-            run(*marathon_steps)
-            for host in plan.lost:
-                hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
-                volume_moves.give_up_volumes(new_context, host, hostnames, holds=True)
-            run(*make_stop_steps("marathon"))
-
-        # A new master does not know the tasks of a lost agent, so it sends no updates about them. Marathon learns that
-        # these tasks are gone only when it subscribes. The agents must therefore be marked as gone before Marathon
-        # starts.
-        for host in plan.lost:
-            remove.mark_agent_gone(new_context, host)
-        run(*marathon_steps)
-
-        # Tell Marathon that the volumes on the lost hosts are gone, and tear down its earlier registrations.
-        for host in plan.lost:
-            remove.cancel_drain(new_context, host)
-            remove.give_up_or_warn(new_context, host, volume_moves.list_agent_hostnames(context.cluster, host))
-        orphaned_workloads.end_former_marathons(new_context, plan.losses.former_marathons)
+        self._start_marathon_without_lost_hosts(plan, context.cluster, new_context, marathon_steps)
 
         # The provider may give a lost host's address to somebody else.
         run(port_filters.make_step(find_address_change(new_context.cluster, (), context.facts)))
@@ -251,6 +231,31 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         context.write_inventory(plan.inventory)
         return Outcome()
+
+    def _start_marathon_without_lost_hosts(
+        self, plan: Rebuild, old_cluster: Cluster, context: ClusterWriter, start_steps: list[Step]
+    ) -> None:
+        """Start Marathon, and make it give up the tasks and volumes of the lost hosts."""
+        # Hold the instances before their agents are marked as gone, or Marathon would replace them by empty ones.
+        if plan.keeps_stopped:
+            run_steps(context, start_steps, RETRY_ADVICE)
+            for host in plan.lost:
+                hostnames = volume_moves.list_agent_hostnames(old_cluster, host)
+                volume_moves.give_up_volumes(context, host, hostnames, holds=True)
+            run_steps(context, list(make_stop_steps("marathon")), RETRY_ADVICE)
+
+        # A new master does not know the tasks of a lost agent, so it sends no updates about them. Marathon learns that
+        # these tasks are gone only when it subscribes. The agents must therefore be marked as gone before Marathon
+        # starts.
+        for host in plan.lost:
+            remove.mark_agent_gone(context, host)
+        run_steps(context, start_steps, RETRY_ADVICE)
+
+        # Tell Marathon that the volumes on the lost hosts are gone, and tear down its earlier registrations.
+        for host in plan.lost:
+            remove.cancel_drain(context, host)
+            remove.give_up_or_warn(context, host, volume_moves.list_agent_hostnames(old_cluster, host))
+        orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
 
     def _may_lose_volumes(self, cluster: Cluster, data: Data) -> bool:
         """Return whether Marathon's stored state has volumes on a lost host. Apache's format does not tell."""

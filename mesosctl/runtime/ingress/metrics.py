@@ -40,7 +40,7 @@ _READ_SECONDS = 5
 
 
 class RequestCounts:
-    """The responses of each app since the controller started. HAProxy's own counters start anew at each reload."""
+    """The responses of each app since the controller started. HAProxy's own counters are reset by each reload."""
 
     def __init__(self, now: float) -> None:
         self.totals: dict[str, Counter[str]] = {}

@@ -173,15 +173,7 @@ class Diagnoser:
             cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
         else:
             cause = _diagnose_without_problems(counts, urls, is_deploying=bool(turn))
-
-        # The app is "unserved" if it runs, but no task listens on the port behind one of its virtual IP addresses.
-        if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.find_dead_vip(app)):
-            cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
-        if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
-            cause = _Cause(AppStatus.WAITING, "held", "it is held stopped for an unfinished `restore --app`")
-        if held and cause.status in (AppStatus.RUNNING, AppStatus.STARTING, AppStatus.SUSPENDED):
-            reports = (f"{report.message}; {report.fix}" for report in describe_lost_volumes(held))
-            cause = _Cause(AppStatus.WAITING, "held", "; ".join(reports))
+        cause = self._refine_cause(app, cause, held)
 
         record = self._assessor.records.get(app.id)
         diagnosis = Diagnosis(
@@ -219,6 +211,18 @@ class Diagnoser:
             is_stuck |= find_release_failure([_replace(unready, start_seconds=LISTEN_SECONDS)]) is not None
         progress = self._measure_progress(app, turn, active, failing, waiting)
         return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
+
+    def _refine_cause(self, app: RunSpec, cause: _Cause, held: Sequence[Instance]) -> _Cause:
+        """Return a dead virtual IP address or a pending restore as the cause, if the app looks fine otherwise."""
+        # The app is "unserved" if it runs, but no task listens on the port behind one of its virtual IP addresses.
+        if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.find_dead_vip(app)):
+            cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
+        if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
+            cause = _Cause(AppStatus.WAITING, "held", "it is held stopped for an unfinished `restore --app`")
+        if held and cause.status in (AppStatus.RUNNING, AppStatus.STARTING, AppStatus.SUSPENDED):
+            reports = (f"{report.message}; {report.fix}" for report in describe_lost_volumes(held))
+            cause = _Cause(AppStatus.WAITING, "held", "; ".join(reports))
+        return cause
 
     def _list_replaced(self, app: RunSpec, instances: Sequence[Instance]) -> tuple[ReplacedTask, ...]:
         """Return the unreachable tasks that the app no longer counts, although they may still be running."""
