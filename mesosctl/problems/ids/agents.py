@@ -114,7 +114,8 @@ IDS = (
         IdKind.REFUSAL,
         "docker-settings",
         meaning="`daemon.json` is invalid, Docker does not respond, or it has a key of `docker.settings` as a flag.",
-        advice="Repair the file, see `journalctl -u docker` on the host, or restart Docker without the flag.",
+        advice="Repair the file, or see `journalctl -u docker` on the host. "
+        "If a flag conflicts, drain the host and restart Docker without that flag.",
     ),
     declare(
         IdKind.REFUSAL,
