@@ -98,6 +98,19 @@ class Site:
     def settle(self):
         eventually(lambda: not self.marathon("GET", "/v2/deployments"))
 
+    def routes_only_to_latest_version(self, id):
+        """Whether HAProxy itself has the tasks of the app's latest version in its slots, and no older one."""
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.connect(str(self.folder / "run" / "worker.sock"))
+            connection.sendall(b"show servers state\n")
+            with connection.makefile() as answer:
+                _, heading, *rows = answer.read().strip().splitlines()
+        slots = [dict(zip(heading.split()[1:], row.split(), strict=True)) for row in rows]
+        routed = {int(slot["srv_port"]) for slot in slots if slot["srv_op_state"] != "0"}
+
+        app = self.marathon("GET", f"/v2/apps{id}")["app"]
+        return all((task["ports"][0] in routed) == (task["version"] == app["version"]) for task in app["tasks"])
+
     def states(self, id):
         """What Marathon says about the app's URLs."""
         (diagnosis,) = self.marathon("GET", f"/v2/diagnoses?id={id}")["diagnoses"]

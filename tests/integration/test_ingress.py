@@ -53,7 +53,7 @@ def test_rolling_upgrade_loses_no_request_and_routes_outlive_marathon(site):
             eventually((site.folder / "slow.held").exists)
             site.deploy("/shop/web", "two", SHOP, **ports)
             # Both old tasks have left the ingress, but only the one without a request is stopped.
-            eventually(lambda: site.marathon("GET", "/v2/ingress")["notice"]["serial"] == 2)
+            eventually(lambda: site.routes_only_to_latest_version("/shop/web"))
             eventually(lambda: len(site.marathon("GET", "/v2/tasks")["tasks"]) == 3)
             assert site.get("shop.example", "/slow") == "two /slow"
             (site.folder / "slow").unlink()
