@@ -116,7 +116,7 @@ class IngressMetrics:
                     self._replace_files(self._render_files(plan))
                 await asyncio.sleep(_READ_SECONDS)
         finally:
-            # After a stop or a rollback, the old figures would be shown for ever.
+            # After a stop or a rollback, the old figures would be shown forever.
             self._replace_files({})
 
     @asynccontextmanager

@@ -57,7 +57,7 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
 
 
 def build_first_start(cluster: Cluster, host: Host, facts: Facts, change: DaemonChange) -> list[Resource]:
-    """Return the command that follows an engine's installation, and takes back `docker.settings` if it rejects them."""
+    """Return the command that follows an engine's installation, and reverts `docker.settings` if it rejects them."""
     engine = facts.docker_engine
     if engine.path or not change.new.declared:
         return []

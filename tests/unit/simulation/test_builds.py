@@ -107,7 +107,7 @@ class Site:
             await self._deploy()
 
     async def _deploy(self) -> None:
-        """Start the instances in any order, together or one after the other."""
+        """Start the instances in any order, together or one at a time."""
         names = self.random.sample(list(self.hosts), 2)
         for batch in self.random.choice(([names], [names[:1], names[1:]])):
             launches = {name: self.world.offer(name, resources=ROOM_FOR_ONE) for name in batch}
