@@ -30,7 +30,7 @@ FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo demo-down test app-and-unit unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
-.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos docs constraints clean
+.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos coverage docs constraints clean
 
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
@@ -113,6 +113,15 @@ compiled: $(VENV)/.ready
 fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each time
 	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit
 
+# The newest Python measures branches with sys.monitoring, which hardly slows the tests. A failed test still leaves a report.
+coverage: TESTS = tests/unit -m 'not needs and not slow'
+coverage: newest  ## The lines and branches that the unit tests reach; TESTS="pytest's arguments" for other tests
+	$(NEWEST)/bin/pip install --quiet --no-compile $(PINS) --group coverage
+	rm -rf build/coverage
+	PYTHONHASHSEED=0 $(NEWEST)/bin/pytest --quiet -n $(or $(WORKERS),auto) $(TESTS) --cov \
+		--cov-report html:build/coverage --cov-report json:build/coverage/report.json; \
+		status=$$?; $(BIN)/python -m tests.helpers.tiers.coverage_table build/coverage/report.json && exit $$status
+
 lint: lint-style $(VENV)/.ready
 	$(MAKE) --no-print-directory --jobs=2 --output-sync lint-types lint-roles
 
@@ -177,8 +186,8 @@ $(VENV)/docs/.ready: pyproject.toml constraints.txt
 # uv gets its own environment, because the old pins may contradict a changed pyproject.toml. setuptools builds mesosctl.
 constraints:  ## Renew constraints.txt with today's newest packages, for every supported Python
 	$(PYTHON) $(MAKE_VENV) $(VENV)/uv uv
-	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --universal --python-version 3.11 \
-		--upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
+	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --group coverage --universal \
+		--python-version 3.11 --upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
 
 system:
 	@sh tests/helpers/tiers/install-system-packages.sh
