@@ -57,9 +57,10 @@ demo-down: $(VENV)/.dev
 	$(BIN)/python -m tests.helpers.tiers.demo down $(LAB)
 endif
 
-# It needs neither root, system packages, Docker nor the history. mypy uses one core, so it runs beside the tests.
+# It needs neither root, system packages, Docker nor the history. mypy runs beside the tests with a low priority, so that
+# it uses the time in which they wait.
 test: lint-style  ## The same for everybody: ruff, mypy, the unit tests, and one app on the real runtime
-	@$(MAKE) --no-print-directory --jobs=2 lint-types app-and-unit
+	@$(MAKE) --no-print-directory --jobs=2 lint-types app-and-unit NICE=nice
 	@$(LEFT_OUT) $(REPORTS)/unit.xml $(REPORTS)/app.xml
 	@echo "make test has passed. The other tiers are described in CONTRIBUTING.md:"
 	@echo "  make test-programs   real programs on this machine; as root also the README's cluster"
@@ -130,7 +131,7 @@ lint-style: $(VENV)/.dev
 	$(BIN)/ruff format --check .
 
 lint-types: $(VENV)/.dev
-	$(BIN)/mypy
+	$(NICE) $(BIN)/mypy
 
 lint-roles: $(VENV)/.ready
 	LC_ALL=C.UTF-8 PATH=$(CURDIR)/$(BIN):$$PATH $(BIN)/ansible-lint --offline roles
@@ -209,12 +210,13 @@ $(VENV)/.ready: $(VENV)/.dev
 	touch $@
 
 # pip uses one core. Another one meanwhile compiles the modules, which each pytest worker would otherwise do.
+# Test modules are left out, because pytest compiles its own version of them.
 $(VENV)/.dev: pyproject.toml constraints.txt
 	@command -v $(PYTHON) >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
 	$(PYTHON) $(MAKE_VENV) $(VENV) $(PINS)
-	$(BIN)/python -m compileall -qq mesosctl tests/helpers tests/unit & $(INSTALL) '.[dev]' && wait
+	$(BIN)/python -m compileall -qq -x /test_ mesosctl tests/helpers tests/unit & $(INSTALL) '.[dev]' && wait
 	touch $@
 
 clean:
