@@ -3,7 +3,9 @@
 import errno
 import logging
 import os
+import re
 import socket
+from collections import Counter
 from ipaddress import ip_address
 
 import pytest
@@ -38,6 +40,19 @@ def only_loopback():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(socket.socket, "connect", guarded)
         yield
+
+
+@pytest.fixture(scope="session")
+def folder_counts():
+    return Counter()
+
+
+@pytest.fixture
+def tmp_path(request, tmp_path_factory, folder_counts):
+    """Return a new folder for the test. pytest's own fixture lists thousands of earlier ones to find a free number."""
+    name = re.sub(r"\W", "_", request.node.name)[:29]
+    folder_counts[name] += 1
+    return tmp_path_factory.mktemp(f"{name}_{folder_counts[name]}", numbered=False)
 
 
 @pytest.fixture(autouse=True)

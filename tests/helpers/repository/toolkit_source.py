@@ -1,6 +1,7 @@
 """The parsed source of mesosctl, for tests that must cover new code without being told of it."""
 
 import ast
+import gc
 from functools import cache
 from pathlib import Path
 
@@ -12,7 +13,9 @@ HOME = Path(mesosctl.__file__).parent
 @cache
 def parse_file(path: Path) -> ast.Module:
     """Return a file's syntax tree. Tests share it, so they must not change it."""
-    return ast.parse(path.read_text())
+    tree = ast.parse(path.read_text())
+    gc.freeze()  # The trees are never freed, so searching their millions of objects for garbage would be wasted.
+    return tree
 
 
 @cache

@@ -47,6 +47,7 @@ SHARED = {
 """Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in this order."""
 
 SOURCE_READERS = (
+    "unit/apps/test_app_boundaries",
     "unit/cli/test_advised_commands",
     "unit/cli/test_explain",
     "unit/cli/test_one_way",

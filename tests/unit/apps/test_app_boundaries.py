@@ -2,11 +2,11 @@
 
 import ast
 import re
-from functools import cache
 from pathlib import Path
 
 import mesosctl
 from tests.helpers.repository.imports import modules_imported
+from tests.helpers.repository.toolkit_source import list_nodes, parse_file
 
 HOME = Path(mesosctl.__file__).parent
 CLI = sorted((HOME / "cli").rglob("*.py"))
@@ -14,13 +14,8 @@ CLIENTS = sorted((HOME / "clients").glob("*.py"))
 BEHIND_COMMANDS = [*CLIENTS, *HOME.glob("inspection/apps/*.py"), *HOME.glob("operations/apps/*.py")]
 
 
-@cache
-def all_nodes(path):
-    return list(ast.walk(ast.parse(path.read_text())))
-
-
 def nodes(path, *kinds):
-    return [node for node in all_nodes(path) if isinstance(node, kinds)]
+    return [node for node in list_nodes(parse_file(path)) if isinstance(node, kinds)]
 
 
 def module_of(path):
@@ -55,7 +50,7 @@ def test_untyped_json_leaves_the_clients_only_as_a_definition_or_a_document():
     foreign_protocols = {"TransientFramework.next_event", "open_session"}  # Mesos' own messages, and kazoo's client
     untyped = set()
     for path in CLIENTS:
-        for owner in ast.parse(path.read_text()).body:
+        for owner in parse_file(path).body:
             is_class = isinstance(owner, ast.ClassDef)
             for function in owner.body if is_class else [owner]:
                 is_public = isinstance(function, ast.FunctionDef) and not function.name.startswith("_")

@@ -86,6 +86,7 @@ def test_the_table_of_contents_lists_every_page() -> None:
 def test_files_that_the_code_names_exist() -> None:
     """In comments, docstrings and READMEs, which a move of the file forgets. A path may begin anywhere."""
     files = [f"/{path.relative_to(ROOT)}".removesuffix(".j2") for path in ROOT.glob("mesosctl/**/*.*")]
+    listing = "\n".join(files) + "\n"
     wrong = [
         f"{path.relative_to(ROOT)}: {name}"
         for path in (ROOT / "mesosctl").rglob("*")
@@ -93,6 +94,6 @@ def test_files_that_the_code_names_exist() -> None:
         for line in path.read_text().splitlines()
         if ".py" in line or ".sh" in line
         for name in re.findall(r"(?<![\w/.-])(?:[a-z_]+/)*[a-z_]+\.(?:py|sh)\b", line)
-        if not any(file.endswith(f"/{name}") for file in files) and not (ROOT / name).exists()
+        if f"/{name}\n" not in listing and not (ROOT / name).exists()
     ]
     assert not wrong
