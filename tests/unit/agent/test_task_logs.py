@@ -33,6 +33,7 @@ from mesosctl.runtime.docker.output import OutputCopier
 from mesosctl.runtime.log_index import LogIndex, get_index_folder
 from mesosctl.shared.log_pages import MICROSECONDS, PRECISION, Mark, Period
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 
 START = 1_700_000_000 * MICROSECONDS
 LIMIT = Limit(6000, 2)
@@ -144,7 +145,7 @@ STEPS = st.one_of(
 )
 
 
-@settings(max_examples=1000 if CHANCE else 60, phases=[Phase.generate])
+@settings(max_examples=1000 if CHANCE else limit_cases(60), phases=[Phase.generate])
 @given(st.lists(STEPS, min_size=15, max_size=50), st.booleans(), st.booleans())
 def test_each_line_is_shown_once_and_in_order_or_a_note_says_so(steps, has_pages, can_collapse):
     with running_task(can_collapse=can_collapse and has_pages) as task:

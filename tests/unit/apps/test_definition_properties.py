@@ -12,8 +12,9 @@ import pytest
 from mesosctl.definitions.documents import parse_text
 from mesosctl.errors import UsageError
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 
-ALL_SEEDS = range(4)
+ALL_SEEDS = range(limit_cases(4))
 SEEDS = ALL_SEEDS if CHANCE else ALL_SEEDS[:1]
 """Only unquoted text reaches further branches of the parser with further seeds."""
 TEXTS_PER_SEED = 150

@@ -22,6 +22,7 @@ import pytest
 from mesosctl.runtime.fetcher.archives import is_archive
 from mesosctl.runtime.fetcher.plan import FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.program import fetch
+from tests.helpers.cases import limit_cases
 from tests.helpers.sites.proxies import certificate
 from tests.unit.executors.archives import tar
 
@@ -390,7 +391,7 @@ def test_generated_archives_change_nothing_outside_the_sandbox(tmp_path: Path) -
         return [world.stat().st_mode, *((path, each.st_ctime_ns, each.st_nlink) for path, each in entries)]
 
     before, unpacked = snapshot(), 0
-    for _ in range(400):
+    for _ in range(limit_cases(400)):
         sandbox.mkdir()
         archives = [tar(tmp_path / f"{n}.tar", "w", *(member() for _ in range(dice.randint(1, 3)))) for n in range(2)]
         items = [Item(archive.name, extract=True, cached=str(archive)) for archive in archives]
@@ -399,7 +400,7 @@ def test_generated_archives_change_nothing_outside_the_sandbox(tmp_path: Path) -
             unpacked += 1
         shutil.rmtree(sandbox)
         assert (snapshot(), os.listdir(world)) == (before, ["outside"])
-    assert unpacked > 10
+    assert unpacked > limit_cases(10)
 
 
 @pytest.mark.parametrize(

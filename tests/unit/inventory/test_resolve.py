@@ -16,6 +16,7 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster
 from mesosctl.support.addresses import is_address
+from tests.helpers.cases import limit_cases
 
 BLANK = make_typical_facts("debian")
 
@@ -60,7 +61,7 @@ def generate_site(seed, more=""):
 
 def test_resolving_twice_equals_resolving_once_on_generated_sites():
     decided_between_two_cards = 0
-    for seed in range(80):
+    for seed in range(limit_cases(80)):
         declared, facts = generate_site(seed, "secure: false\n")
 
         once = resolve_cluster(declared, facts)
@@ -70,11 +71,11 @@ def test_resolving_twice_equals_resolving_once_on_generated_sites():
         for host in once.hosts:
             has_two_cards = host.name in facts and len(facts[host.name].network.interfaces) == 2
             decided_between_two_cards += has_two_cards and host.name.startswith("alias") and is_address(host.address)
-    assert decided_between_two_cards > 25
+    assert decided_between_two_cards > limit_cases(25)
 
 
 def test_certificates_have_the_final_address_of_every_host_on_generated_sites():
-    for seed in range(25):
+    for seed in range(limit_cases(25)):
         declared, facts = generate_site(seed)
 
         once = resolve_cluster(declared, facts)
@@ -135,7 +136,7 @@ def test_without_facts_only_the_type_changes():
 def test_only_resolve_cluster_makes_a_cluster():
     """mypy checks that components get a `Cluster`, which proves nothing if other code can construct one."""
     home = Path(mesosctl.__file__).parent
-    constructs = re.compile(r"(?<![\w.])(?<!class )Cluster\(")
+    constructs = re.compile(r"Cluster(?<![\w.]Cluster)(?<!class Cluster)\(")  # a leading literal is found faster
 
     found = {str(path.relative_to(home)) for path in home.rglob("*.py") if constructs.search(path.read_text())}
 

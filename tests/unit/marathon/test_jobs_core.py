@@ -25,6 +25,7 @@ from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 from mesosctl.shared.marathon_model import Setup
 from mesosctl.shared.marathon_model.job import JobSchedule
 from mesosctl.shared.marathon_model.job_admission import admit_job
+from tests.helpers.cases import limit_cases, sample_cases
 from tests.helpers.runtime.marathon_core import FakeEffects, World
 
 NOON = datetime(2030, 1, 1, 12, tzinfo=UTC).timestamp()
@@ -386,7 +387,7 @@ def play(crashes_at: Callable[[int], bool], steps: Callable[[], float]) -> tuple
 def test_no_run_starts_twice_when_the_leader_crashes_at_any_step(clock_step: float) -> None:
     undisturbed, steps, runs = play(lambda _: False, lambda: 0)
     assert (list(undisturbed.values()), runs, steps > 40) == ([1] * 6, 6, True)
-    for crash in range(steps):
+    for crash in sample_cases(range(steps), seed=clock_step):
         launches, _, runs = play(crash.__eq__, lambda: clock_step)
         assert set(launches.values()) == {1}, crash
         assert runs - 1 <= len(launches) <= runs, crash  # a stored launch that never reached the master is lost
@@ -395,11 +396,11 @@ def test_no_run_starts_twice_when_the_leader_crashes_at_any_step(clock_step: flo
 
 def test_no_run_starts_twice_under_many_crashes_and_clock_steps() -> None:
     random, total = Random(1), 0
-    for _ in range(50):
+    for _ in range(limit_cases(50)):
         launches, _, _ = play(lambda _: random.random() < 0.1, lambda: random.choice((-200, -70, 0, 70, 200)))
         assert set(launches.values()) <= {1}
         total += len(launches)
-    assert total > 100
+    assert total > limit_cases(100)
 
 
 def test_more_runs_of_a_job_that_fits_nowhere_ask_for_no_more_offers() -> None:

@@ -20,9 +20,10 @@ from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import put, update_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
+from tests.helpers.cases import limit_cases
 from tests.unit.marathon.residents import Site, database, next_leader, volume_of
 
-SEEDS = range(1500 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else 40)
+SEEDS = range(1500 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else limit_cases(40))
 REPLICAS = 3
 
 

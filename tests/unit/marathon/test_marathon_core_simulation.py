@@ -8,10 +8,11 @@ from __future__ import annotations
 import pytest
 
 from mesosctl.runtime.marathon.core.structs import Condition, Goal
+from tests.helpers.cases import limit_cases
 from tests.unit.marathon.simulation import STEPS, Cluster
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(limit_cases(20)))
 def test_in_the_end_all_is_as_it_was_asked_for(seed: int) -> None:
     cluster = Cluster(seed)
     for _ in range(STEPS):

@@ -9,6 +9,7 @@ import pytest
 
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.shared.marathon_model import collect_apps, config_version
+from tests.helpers.cases import limit_cases
 from tests.unit.marathon.simulation import CHECK, RUNNING, STEPS, Cluster
 
 
@@ -83,7 +84,7 @@ class Upgrades(Cluster):
         pass
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(limit_cases(20)))
 def test_no_upgrade_takes_more_than_it_may(seed: int) -> None:
     cluster = Upgrades(seed)
     cluster.world.put(cluster.raw)

@@ -13,6 +13,7 @@ from mesosctl.runtime.marathon.core.structs import Assessment, Condition, Goal, 
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import App, AppVersionInfo, UpgradeStrategy
 from mesosctl.shared.marathon_model.answers.ports import Availability
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.marathon_core import World
 
 OLD, NEW = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
@@ -106,7 +107,7 @@ def test_it_is_done_when_the_new_ones_are_ready_and_the_old_ones_gone() -> None:
 
 @pytest.mark.parametrize(
     ("count", "minimum", "over", "seed"),
-    [(*strategy, seed) for strategy in itertools.product((1, 2, 5, 10), (0, 0.5, 1), (0, 0.2, 1)) for seed in range(2)],
+    list(itertools.product((1, 2, 5, 10), (0, 0.5, 1), (0, 0.2, 1), range(limit_cases(2)))),
 )
 def test_a_whole_upgrade_stays_within_its_limits(count: int, minimum: float, over: float, seed: int) -> None:
     """Task by task, in an order that the seed gives."""

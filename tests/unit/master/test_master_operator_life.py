@@ -17,12 +17,13 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import WeightInfo
 from mesosctl.runtime.protocol.tasks import TaskState
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.master_cluster import MASTER, Cluster, task
 
 AGENTS = {f"{MASTER}-S{number}": 5051 + number for number in range(3)}
 FRAMEWORKS = {"f0": ["a"], "f1": ["a", "b"]}
 STEPS = 150
-SEEDS = 30
+SEEDS = limit_cases(30)
 
 
 class Life:

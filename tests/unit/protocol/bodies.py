@@ -13,6 +13,7 @@ from mesosctl.runtime.protocol import scheduler
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.errors import DecodeError
 from tests.conftest import CHANCE
+from tests.helpers.cases import sample_cases
 
 JSON, PROTOBUF = MediaType.JSON, MediaType.PROTOBUF
 MEDIA = pytest.mark.parametrize("media", [JSON, PROTOBUF], ids=["json", "protobuf"])
@@ -28,22 +29,23 @@ async def in_pieces(whole: bytes) -> AsyncIterator[bytes]:
         yield whole[start : start + max(1, len(whole) // 3)]
 
 
-def select_for_server(bodies: Iterable[bytes], media: MediaType, message: Any = scheduler.Call) -> Iterator[bytes]:
-    """Decode all bodies as a server does, and yield those that can be decoded and the first that cannot.
+def select_for_server(bodies: Iterable[bytes], media: MediaType, message: Any = scheduler.Call) -> list[bytes]:
+    """Decode all bodies as a server does, and return those that can be decoded and the first that cannot.
 
     A server refuses every DecodeError in the same way, and a request costs far more than decoding. Any other exception
-    fails the test. `make fuzz` sends all bodies.
+    fails the test. `make test` sends a sample of the decoded bodies, and `make fuzz` sends all bodies.
     """
-    refused = 0
+    decoded, refused = [], []
     for sent in bodies:
         try:
             decode(message, sent, media)
         except DecodeError as error:
             str(error).encode()  # as for the body of the response
-            refused += 1
-            if refused > 1 and not CHANCE:
-                continue
-        yield sent
+            refused.append(sent)
+        else:
+            decoded.append(sent)
+
+    return (refused if CHANCE else refused[:1]) + sample_cases(decoded)
 
 
 def damaged(call: Any) -> Iterator[Any]:

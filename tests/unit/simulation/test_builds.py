@@ -19,10 +19,11 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import config_version
 from mesosctl.shared.marathon_model.answers.status import WarningCode
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.marathon_core import World
 from tests.unit.simulation.image_hosts import STORES, ImageHost, Registry, read_build
 
-SEEDS = range(1500 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else 40)
+SEEDS = range(1500 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else limit_cases(40))
 ROOM_FOR_ONE = "cpus:1;mem:8192;disk:10000;ports:[31000-31099]"
 
 

@@ -20,6 +20,7 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.master import accept_offers
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes
+from tests.helpers.cases import sample_cases
 from tests.unit.simulation import marathons
 from tests.unit.simulation.agents import AgentProcess
 from tests.unit.simulation.books import amounts
@@ -144,7 +145,7 @@ def test_a_server_that_is_lost_at_any_step_loses_nothing(fault: str, release: Ca
     with deployed() as undisturbed:
         release(undisturbed)
     assert undisturbed.steps > 20
-    for step in range(1, undisturbed.steps + 1):
+    for step in sample_cases(range(1, undisturbed.steps + 1), seed=fault):
         with deployed() as trial:
             (before,) = trial.cluster.marathon.instances()
             trial.faults[step] = getattr(trial.cluster, fault)

@@ -12,6 +12,7 @@ import random
 import pytest
 
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 from tests.unit.marathon.releases.agents import Program
 from tests.unit.marathon.releases.shrinking import describe_failure, find_broken_invariant, shrink
 from tests.unit.marathon.releases.steps import (
@@ -31,7 +32,7 @@ from tests.unit.marathon.releases.steps import (
 WORKS, SLOW, HANGS, CRASHES, CRASHES_LATE = Program
 WAITING, NO_WAIT, EARLIER_CLIENT, PLAIN = Sender
 
-BATCHES = 10
+BATCHES = limit_cases(10)
 SEEDS_PER_BATCH = 100 if CHANCE else 2
 
 CHECKED = Shape(has_health_check=True)
