@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import ssl
 from abc import ABC, abstractmethod
 from base64 import b64encode
 from collections.abc import Callable
@@ -88,18 +89,24 @@ class MarathonFollower(ABC):
 
     async def follow(self) -> None:
         """Poll Marathon forever. After an error, continue with the next server in the list."""
-        url = ""
+        url, authorities, tls = "", "", None
         while True:
             access = self._get_settings()
             if url not in access.marathons:
                 url = access.marathons[0]
             try:
-                await self._follow_at(access, url)
+                # Loading the CAs costs far more than a refused connection, so retries keep the context.
+                if tls is None or access.authorities != authorities:
+                    tls = client_tls.create_context(ca_pem=access.authorities)
+                    authorities = access.authorities
+                await self._follow_at(access, url, tls)
             except _NewLeaderError as new_leader:
                 log.info("Marathon at %s does not answer, and %s leads now", url, self._leader)
                 url = new_leader.url
             except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
                 self._record_failure(url, error)
+                if isinstance(error, aiohttp.ClientSSLError):
+                    tls = None  # somebody may add the missing CA to the system's
                 # Continue with the next server. After the last server, begin again with the first.
                 url = access.marathons[(access.marathons.index(url) + 1) % len(access.marathons)]
                 await asyncio.sleep(self._retry_seconds)
@@ -125,10 +132,10 @@ class MarathonFollower(ABC):
             log.info("following Marathon at %s", url)
         return answer
 
-    async def _follow_at(self, access: MarathonAccess, url: str) -> None:
+    async def _follow_at(self, access: MarathonAccess, url: str, tls: ssl.SSLContext) -> None:
         """Poll the Marathon server at `url` until the settings change or an error is raised."""
         other_urls = [other for other in access.marathons if other != url]
-        async with self._create_session(access) as session:
+        async with self._create_session(access, tls) as session:
             self.connection = MarathonConnection(session, url)
             try:
                 digest = ""
@@ -185,9 +192,9 @@ class MarathonFollower(ABC):
                     # every host would add to the leader's load.
                     pause = NEXT_ANSWER_SECONDS
 
-    def _create_session(self, access: MarathonAccess) -> aiohttp.ClientSession:
+    def _create_session(self, access: MarathonAccess, tls: ssl.SSLContext) -> aiohttp.ClientSession:
         headers = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
-        connector = aiohttp.TCPConnector(ssl=client_tls.create_context(ca_pem=access.authorities))
+        connector = aiohttp.TCPConnector(ssl=tls)
         tracing = aiohttp.TraceConfig()
         tracing.on_request_end.append(self._note_leader)
         return aiohttp.ClientSession(connector=connector, headers=headers, timeout=_TIMEOUT, trace_configs=[tracing])

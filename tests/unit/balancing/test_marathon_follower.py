@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import NamedTuple
+from unittest.mock import Mock
 
 import aiohttp
 import pytest
@@ -14,6 +16,7 @@ from aiohttp.test_utils import TestServer
 
 from mesosctl.runtime.balancing import follower
 from mesosctl.runtime.balancing.follower import MarathonFollower
+from mesosctl.shared import client_tls
 from tests.helpers.runtime.fake_server import play
 
 
@@ -109,3 +112,36 @@ def test_a_slow_leader_is_not_asked_again_through_another_marathon() -> None:
             assert (slow.polls[:2], other.polls) == (["", "one"], [])
 
     play(scenario)
+
+
+class FailingFeed(MarathonFollower):
+    """Fails each poll with `error`. Each attempt finds the next of `authorities` in its settings."""
+
+    def __init__(self, error: Exception, authorities: list[str]) -> None:
+        self._error = error
+        self._attempts = [Access(("https://127.0.0.1:1",), authorities=pem) for pem in authorities]
+        super().__init__(lambda: self._attempts[0], "news", 0)
+
+    async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
+        self._attempts.pop(0)
+        raise self._error if self._attempts else EOFError
+
+
+@pytest.mark.parametrize(
+    ("error", "authorities", "loaded"),
+    [
+        (ConnectionRefusedError(), ["", "", ""], [""]),
+        (ConnectionRefusedError(), ["old", "old", "new", "new"], ["old", "new"]),
+        (aiohttp.ClientConnectorCertificateError(Mock(), ssl.SSLCertVerificationError()), ["", ""], ["", ""]),
+    ],
+)
+def test_retries_load_the_cas_only_after_a_change_or_a_tls_error(
+    error: Exception, authorities: list[str], loaded: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    create_context = Mock(return_value=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    monkeypatch.setattr(client_tls, "create_context", create_context)
+
+    with pytest.raises(EOFError):
+        asyncio.run(FailingFeed(error, authorities).follow())
+
+    assert [call.kwargs["ca_pem"] for call in create_context.call_args_list] == loaded
