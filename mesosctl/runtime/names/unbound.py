@@ -28,6 +28,8 @@ log = logging.getLogger(__name__)
 
 ADDRESS = "127.0.53.53"
 CONFIGURATION = "unbound.conf"
+_LOCAL_PORT_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
+_OUTGOING_PORTS = 1000
 _LINES_PER_BATCH = 500
 _MAX_INCREMENTAL_CHANGES = 5000
 """If more names than this are added or removed, a reload is quicker than individual commands."""
@@ -53,6 +55,10 @@ def _render_base_configuration(settings: NamesSettings) -> str:
         f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
         for zone in ZONES
     )
+
+    # unbound spends most of its start shuffling outgoing ports, which it never uses here. It still needs a few, and
+    # some builds accept only those in the kernel's range.
+    last_local_port = int(_LOCAL_PORT_RANGE.read_text().split()[1])
     return f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
 remote-control:
@@ -72,6 +78,7 @@ server:
   rrset-roundrobin: yes
   so-reuseport: no
   incoming-num-tcp: 100
+  outgoing-port-avoid: 0-{last_local_port - _OUTGOING_PORTS}
   interface: {ADDRESS}
   port: {settings.port}
   access-control: 127.0.0.0/8 refuse_non_local

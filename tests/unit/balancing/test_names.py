@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from ipaddress import IPv4Network
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
 from mesosctl.runtime.docker.create import ContainerSettings, build_create_request
 from mesosctl.runtime.marathon.api.names import NameTable
-from mesosctl.runtime.names import records, resolv_conf, routing
+from mesosctl.runtime.names import records, resolv_conf, routing, unbound
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.identity import identify_agent
 from mesosctl.runtime.names.published import ContainerResolver
@@ -276,3 +277,15 @@ def test_an_agent_confirms_only_if_it_knows_which_one_it_is(addresses, host):
     settings = NamesSettings(marathons=(), agents=tuple(addresses), work_dir="", run_dir="", address="", vip_network="")
     identity = identify_agent(settings, addresses.get)
     assert (identity and identity.host) == host
+
+
+@pytest.mark.parametrize(("first", "last"), [(32768, 60999), (1024, 65535), (10000, 30000)])
+def test_unbound_keeps_a_thousand_outgoing_ports_in_the_kernels_range(first, last, tmp_path, monkeypatch):
+    port_range = tmp_path / "ip_local_port_range"
+    port_range.write_text(f"{first}\t{last}\n")
+    monkeypatch.setattr(unbound, "_LOCAL_PORT_RANGE", port_range)
+    settings = NamesSettings(marathons=(), work_dir="", run_dir="", address="", vip_network="")
+
+    [last_avoided] = re.findall(r"outgoing-port-avoid: 0-(\d+)\n", unbound._render_base_configuration(settings))
+
+    assert sum(port > int(last_avoided) for port in range(first, last + 1)) == 1000
