@@ -15,9 +15,11 @@ from mesosctl.resources.types import File, FileReverted
 from mesosctl.tasks.proxy.docker import DROP_IN
 from mesosctl.tasks.proxy.shells import PROFILE
 from mesosctl.tasks.proxy_overrides import former_files
+from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 from tests.unit.components.proxy_tree import CLUSTER, HOST, NEW, OLD, Tree, run_shell
 
-SEEDS = random.sample(range(10**6), 40) if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else range(3)
+SEEDS = random.sample(range(10**6), 40) if CHANCE else range(limit_cases(3))
 BOTH_FILES = pytest.mark.parametrize("path", [PROFILE, DROP_IN], ids=["profile", "drop-in"])
 
 

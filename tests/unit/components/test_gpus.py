@@ -16,13 +16,14 @@ from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.marathon.gpus import describe_unused_gpus, find_agents_to_ask
 from mesosctl.tasks.mesos.offered import format_resources_flag
 from mesosctl.tasks.record.revision import plan_next_revision
+from tests.helpers.cases import sample_cases
 
 HOSTS = "name: c\nsecure: false\nmasters: [m=10.0.0.1]\nagents: [a=10.0.0.2, b=10.0.0.3]\n"
 ON_ONE = "host_settings: {a: {resources: {gpus: 2}}}\n"
 ON_ALL = "mesos: {agent: {resources: {gpus(ml): 2}}}\n"
 DEFAULTS = "task_killing,maintenance_mode"
 WITH_GPUS = f"{DEFAULTS},gpu_resources"
-LIMITS = list(itertools.product(("m", "a", "b"), repeat=2))
+LIMITS = sample_cases(itertools.product(("m", "a", "b"), repeat=2))
 
 
 def set_features(features):

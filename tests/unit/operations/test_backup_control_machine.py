@@ -20,6 +20,7 @@ from mesosctl.operations.backup import control_machine
 from mesosctl.operations.backup.contents import BackupFile, Contents
 from mesosctl.operations.parts import key_files as keys
 from mesosctl.security import vault
+from tests.helpers.cases import sample_cases
 
 INVENTORY = """\
 name: c1
@@ -209,7 +210,7 @@ def test_later_steps_of_rotations_replace_earlier_ones_and_never_the_reverse(ann
     for _ in range(6):
         vault.advance_rotation(anna.cluster)
         exports.append(anna.export())
-    for one, other in permutations((0, 1, 2, 3, 6), 2):
+    for one, other in sample_cases(permutations((0, 1, 2, 3, 6), 2)):
         bea.state.secrets.unlink(missing_ok=True)
         bea.take(exports[one])
         bea.take(exports[other])

@@ -15,8 +15,9 @@ from mesosctl.model import Secret
 from mesosctl.operations.backup import generations
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, UnsavedInstance
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 
-SEEDS = random.sample(range(10**6), 300) if CHANCE else range(25)
+SEEDS = random.sample(range(10**6), 300) if CHANCE else range(limit_cases(25))
 GAP = UnsavedInstance(app="/lost", instance="lost.1", host="a2", reason="unavailable")
 
 

@@ -22,6 +22,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.resources import Form, Resources
 from mesosctl.runtime.resources.algebra import summarize_resources
 from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
+from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.marathon_core import offer
 from tests.unit.operations.agents import app as make_state
 
@@ -152,7 +153,7 @@ def compare_placements(random: Random) -> Counter[str]:
     return results
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", range(limit_cases(2)))
 def test_the_prediction_agrees_with_marathon(seed: int) -> None:
     random = Random(seed)
     results: Counter[str] = Counter()

@@ -31,6 +31,7 @@ from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.security import vault
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks import zookeeper_members
+from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.helpers.toolkit.refusing_checks import assert_each_check_stops
 from tests.unit.cli.command_line import PHRASE
@@ -465,7 +466,7 @@ def test_a_recovery_that_is_interrupted_at_any_step_is_finished_by_running_it_ag
 
     mesosctl(f"{RECOVER} -y --parallel 1")
     finished, steps = state(), [step for step, host in enumerate(hosts.written) if host == "m2"]
-    for step in steps:
+    for step in sample_cases(steps):
         Path("inventory.yaml").write_text(original)
         hosts.written.clear()
         for host in hosts.values():

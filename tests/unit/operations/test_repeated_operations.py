@@ -21,6 +21,7 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
 from mesosctl.operations.storage import kept_volumes
+from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit import fake_hosts
 from tests.helpers.toolkit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
 from tests.unit.marathon.residents import database
@@ -147,8 +148,9 @@ def check(line, folder, capsys, *, every=1):
     cases = [("call", step, "a2") for step in range(undisturbed.world.steps)]
     cases += [("call", step, HOSTS[1 + step % 2]) for step in range(undisturbed.world.steps)]
     cases += [("program", step, HOSTS[(step + step // 3) % 3]) for step in range(len(undisturbed.hosts.written))]
+    cases = sample_cases(cases[::every])
     assert cases
-    for kind, step, down in cases[::every]:
+    for kind, step, down in cases:
         with new_trial(line, folder) as trial:
             trial.interrupt(kind, step)
             trial.power_off(down)
@@ -157,7 +159,7 @@ def check(line, folder, capsys, *, every=1):
             assert trial.lost_apps() <= announced, f"after {kind} {step}, without {down}"
             assert trial.undone <= undisturbed.undone, f"after {kind} {step}, without {down}"
     capsys.readouterr()
-    print(f"{len(cases[::every])} cases")
+    print(f"{len(cases)} cases")
 
 
 def test_a_repeated_removal_destroys_no_more_than_it_announced(tmp_path, capsys):

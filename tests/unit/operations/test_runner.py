@@ -23,6 +23,7 @@ from mesosctl.operations.runner import check_only, perform
 from mesosctl.operations.setup.bootstrap import Bootstrap
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.security import vault
+from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.refusing_checks import DANGER, assert_each_check_stops
 from tests.unit.cli.command_line import commands
 from tests.unit.operations.every_operation import (
@@ -212,7 +213,7 @@ def test_an_operation_that_is_interrupted_at_any_step_is_finished_by_running_it_
 
     mesosctl(f"{line} --parallel 1")
     finished, first_of_a_stage = state(), [step for step, host in enumerate(hosts.written) if host == "m1"]
-    for step in first_of_a_stage:
+    for step in sample_cases(first_of_a_stage, seed=line):
         start_over()
         hosts.interrupt_at = step
         mesosctl(f"{line} --parallel 1", 130)

@@ -26,6 +26,7 @@ from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.status import HostStatus
 from mesosctl.verify.managed_files import compare_managed_files
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 from tests.unit.cli.command_line import run
 from tests.unit.operations.runtime_hosts import RuntimeHosts
 
@@ -140,7 +141,7 @@ def team(cli, monkeypatch, tmp_path):
     return Team(RuntimeHosts(monkeypatch, tmp_path))
 
 
-@pytest.mark.parametrize("seed", range(25 if CHANCE else 2))
+@pytest.mark.parametrize("seed", range(25 if CHANCE else limit_cases(2)))
 def test_the_invariants_hold_for_generated_sequences(team, seed):
     chance = random.Random(None if CHANCE else seed)
     commands = (

@@ -18,6 +18,7 @@ from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.hosts import remove
 from mesosctl.operations.storage import volume_moves
 from mesosctl.transport import TransportError
+from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.moving_cluster import ROOM, Fault, Killed, MovingCluster
 from tests.unit.marathon.residents import database
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
@@ -109,7 +110,7 @@ def test_a_move_that_is_interrupted_at_any_step_loses_nothing(world, monkeypatch
     deploy(world)
     evacuate(loaded)
     assert world.steps >= 20
-    for step in range(1, world.steps + 1):
+    for step in sample_cases(range(1, world.steps + 1), seed=aftermath):
         world = MovingCluster(monkeypatch)
         deploy(world)
         instances, world.fault = world.site.marathon.instances(), (step, fault)
