@@ -37,6 +37,19 @@ class FakeHost:
         self.lock = lock.run if lock else self.lock
 
 
+class _Connection(SimpleNamespace):
+    """Like a `Mock`, but without its cost for the methods that every command calls on every host."""
+
+    def close(self):
+        pass
+
+    def log_out(self):
+        pass
+
+    def __getattr__(self, name):
+        return Mock(name=name)
+
+
 class FakeHosts(dict):
     """Hosts by name, created on first contact. Replaces SSH until the test ends."""
 
@@ -108,7 +121,7 @@ class FakeHosts(dict):
                 on_line(f"{nonce} held_by {fake.lock}|elsewhere|1|300|60||eve@elsewhere|upgrade|")
             on_line(f"{nonce} end")
 
-        return Mock(run=execute, login_method=fake.login_method, duplicate=lambda: self._connect(host))
+        return _Connection(run=execute, login_method=fake.login_method, duplicate=lambda: self._connect(host))
 
     def _gather(self, cluster, host, execute, *, lock=None, deep=False, **_):
         self._reach(host.name).take_lock(host.name, lock)
