@@ -8,6 +8,7 @@ import pytest
 from mesosctl.operations import workflow
 from mesosctl.problems import Problem
 from mesosctl.tasks import Effect, safety_checks
+from tests.helpers.toolkit.snapshots import copy_hosts
 
 DANGER = Problem("danger", ("m1",), "data would be lost", "do not")
 
@@ -15,7 +16,7 @@ DANGER = Problem("danger", ("m1",), "data would be lost", "do not")
 def assert_each_check_stops(line, mesosctl, hosts):
     """Run a command to see what it writes, and then with the checks of that refusing. Returns their names."""
     before = _files()
-    original_hosts = {name: replace(host, resources=dict(host.resources)) for name, host in hosts.items()}
+    original_hosts = copy_hosts(hosts)
     written = _written_by(line, mesosctl)
     _put_back(before)
     hosts.clear()

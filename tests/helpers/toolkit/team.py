@@ -31,6 +31,7 @@ from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.record.revision import PASSWORDS, RECORD
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.snapshots import set_up_once
 
 CONF = "/usr/local/etc/mesos"
 KEYSTORE = "/usr/local/marathon/conf/keystore.p12"
@@ -145,7 +146,7 @@ class Machine:
 
     def run(self, line, code=0):
         """Run a command line. Any exit code is allowed if `code` is None."""
-        self._enter()
+        self.enter()
         screen = io.StringIO()
         with redirect_stdout(screen), redirect_stderr(screen), pytest.raises(SystemExit) as ended:
             main(shlex.split(line))
@@ -154,15 +155,16 @@ class Machine:
 
     def export(self):
         """The contents of an export. Encrypting it would take longer than the rest of a test."""
-        self._enter()
+        self.enter()
         loaded = read(self.inventory)
         return control_machine.collect(self.inventory, loaded, loaded.cluster)
 
     def import_(self, contents):
-        self._enter()
+        self.enter()
         control_machine.apply(list(control_machine.plan_import(contents, self.inventory)), contents, self.inventory)
 
-    def _enter(self):
+    def enter(self):
+        """Make this the machine that the test runs on."""
         self._monkeypatch.chdir(self._home)
         self._monkeypatch.setenv("MESOSCTL_STATE", str(self._home / "state"))
         self._monkeypatch.setattr("mesosctl.engine.lock.describe_operator", lambda: f"{self._home.name}@office")
@@ -185,9 +187,11 @@ class Team:
         self.anna, self.ben, self.ci = (Machine(folder / name, monkeypatch) for name in ("anna", "ben", "ci"))
         self.machines = (self.anna, self.ben, self.ci)
         monkeypatch.setattr("mesosctl.transport.host_key_scan.select_verifiable_hosts", lambda cluster, hosts: hosts)
-        self.anna.run("hosts trust -y")
+
+        self.anna.enter()
+        set_up_once("trusted team", folder / "anna", self.hosts, lambda: self.anna.run("hosts trust -y"))
         if is_set_up:
-            self.anna.run("bootstrap -y")
+            set_up_once("bootstrapped team", folder / "anna", self.hosts, lambda: self.anna.run("bootstrap -y"))
 
     def check_out(self, text):
         for machine in self.machines:

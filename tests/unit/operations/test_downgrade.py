@@ -1,6 +1,7 @@
 """A mesosctl that is older than the cluster's runtime installs its own version only with `--accept downgrade`."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -8,14 +9,14 @@ from mesosctl.errors import ExitCode
 from mesosctl.tasks.mesos.package import CURRENT, HOME
 from mesosctl.tasks.safety_checks import downgrade
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.snapshots import set_up_once
 
 
 @pytest.fixture
 def hosts(cli, monkeypatch):
     monkeypatch.setattr(downgrade, "__version__", "0.8.0")
     hosts = FakeHosts(monkeypatch)
-    cli("bootstrap -y")
-    hosts.written.clear()
+    set_up_once(__name__, Path.cwd(), hosts, lambda: cli("bootstrap -y"))
     return hosts
 
 

@@ -1,6 +1,7 @@
 """`upgrade --finalize` applies the rest of a release, unless that would stop tasks or is not part of the upgrade."""
 
 from dataclasses import replace
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -11,9 +12,18 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.proxy.docker import DROP_IN
 from mesosctl.tasks.status import HostStatus
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.snapshots import set_up_once
 
 WGETRC, DOCKER_PROXY = "block proxy in /etc/wgetrc", f"file {DROP_IN}"
 DISCARDED = "removal of the files kept for a rollback"
+
+
+def bootstrap_and_enable(cli, hosts):
+    cli("bootstrap -y")
+    for host in hosts.values():
+        services = {component.service for component in COMPONENTS if f"service {component.service}" in host.resources}
+        host.facts = replace(host.facts, enabled=frozenset(services))
+    cli("bootstrap -y")
 
 
 @pytest.fixture
@@ -27,11 +37,7 @@ def hosts(cli, monkeypatch):
     monkeypatch.setattr(status, "gather_status", gather_status)
     monkeypatch.setattr("mesosctl.tasks.safety_checks.run_checks", lambda *_: [])
     monkeypatch.setattr("mesosctl.operations.record.compute_next_revision", lambda *_, **__: None)
-    cli("bootstrap -y")
-    for host in hosts.values():
-        services = {component.service for component in COMPONENTS if f"service {component.service}" in host.resources}
-        host.facts = replace(host.facts, enabled=frozenset(services))
-    cli("bootstrap -y")
+    set_up_once(__name__, Path.cwd(), hosts, lambda: bootstrap_and_enable(cli, hosts))
     del hosts["a1"].resources[WGETRC], hosts["a1"].resources[DOCKER_PROXY]
     return hosts
 

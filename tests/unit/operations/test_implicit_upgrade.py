@@ -15,6 +15,7 @@ from mesosctl.resources.types import Archive
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.package import HOME
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.snapshots import set_up_once
 
 KEPT = "backup of the current version"
 SERVERS = ("m1", "m2", "m3")
@@ -38,11 +39,10 @@ def hosts(cli, former, monkeypatch):
     monkeypatch.setattr(steps, "list_irreversible_changes", Mock(return_value=[]))
     monkeypatch.setattr("mesosctl.tasks.safety_checks.run_checks", lambda *_, **__: [])
     declare("3.8.4", "a")
-    cli("bootstrap -y")
+    set_up_once(__name__, Path.cwd(), hosts, lambda: cli("bootstrap -y"))
     for name in SERVERS:
         has(hosts[name], releases=frozenset({(HOME, "a" * 64)}), running=frozenset({"zookeeper"}))
     declare("3.9.3", "b")
-    hosts.written.clear()
     return hosts
 
 

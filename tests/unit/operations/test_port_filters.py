@@ -14,7 +14,9 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.tasks.firewall.members import list_admitted_hosts
 from mesosctl.tasks.firewall.task_port_filter import RULES, render_rules
 from tests.conftest import CHANCE
+from tests.helpers.cases import limit_cases
 from tests.helpers.toolkit import fake_hosts, team
+from tests.helpers.toolkit.snapshots import set_up_once
 from tests.unit.ansible.playbook_runs import PlaybookRun, first_tasks
 
 SERVER = "192.0.2.11"
@@ -46,6 +48,9 @@ class Site:
 
         self.agents = {"a1": "192.0.2.21", "a2": "192.0.2.22"}
         self.lost = []
+        set_up_once(__name__, folder, self.hosts, self._bootstrap)
+
+    def _bootstrap(self):
         self.write_inventory()
         self.machine.run("bootstrap -y")
 
@@ -100,7 +105,7 @@ def run_limited(site, chance, name):
     site.machine.run(f"bootstrap -y --limit {name}")
 
 
-@pytest.mark.parametrize("seed", random.sample(range(10**6), 20) if CHANCE else [1, 2])
+@pytest.mark.parametrize("seed", random.sample(range(10**6), 20) if CHANCE else range(1, limit_cases(2) + 1))
 def test_filters_follow_the_members(site, seed):
     chance = random.Random(seed)
     for number in range(3, 8):

@@ -12,6 +12,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import parse_authorities
 from mesosctl.operations.recovery import recover_vault
 from mesosctl.tasks.common import configuration_directory
+from tests.helpers.toolkit.snapshots import set_up_once
 from tests.unit.operations.every_operation import cluster
 
 
@@ -45,7 +46,7 @@ def run(mesosctl, hosts, monkeypatch):
         hosts.written.clear()
         return mesosctl(line, code)
 
-    run("bootstrap -y")
+    set_up_once(__name__, Path.cwd(), hosts, lambda: run("bootstrap -y"))
     return run
 
 

@@ -10,6 +10,7 @@ from mesosctl.model.record import format_record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
 from mesosctl.tasks.record import renaming
+from tests.helpers.toolkit.snapshots import set_up_once
 from tests.helpers.toolkit.team import Team, inventory
 
 RENAME = "bootstrap -y --accept cluster-name"
@@ -24,8 +25,12 @@ def team(tmp_path, monkeypatch):
     """Anna has set up the cluster `shop`, and has changed its name to `live` in her inventory."""
     team = Team(tmp_path, monkeypatch, is_set_up=False)
     team.check_out(small("shop"))
-    team.anna.run("bootstrap -y")
-    team.anna.run("plan")  # fills the caches
+
+    def bootstrap():
+        team.anna.run("bootstrap -y")
+        team.anna.run("plan")  # fills the caches
+
+    set_up_once(__name__, tmp_path, team.hosts, bootstrap)
     team.anna.check_out(small("live"))
     return team
 
