@@ -22,7 +22,8 @@ from mesosctl.facts import Facts, site_listeners
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import format_entries, without_comments
+from mesosctl.resources.program import format_entries
+from mesosctl.resources.shell_syntax import without_comments
 from mesosctl.resources.types import Directory
 from mesosctl.tasks.firewall.site_services import list_ranges_with_rules
 from mesosctl.tasks.safety_checks.claims import Claims, list_bootstrap_claims, list_unit_paths

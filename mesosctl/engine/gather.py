@@ -48,9 +48,9 @@ from mesosctl.resources.program import (
     Lock,
     assemble_program,
     read_compact_script,
-    without_indentation,
 )
 from mesosctl.resources.reader import LockWaitCallback, ignore_progress
+from mesosctl.resources.shell_syntax import without_indentation
 from mesosctl.tasks import ports
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.components import COMPONENTS
@@ -159,7 +159,7 @@ def _build_facts_program(
     body = [f"{variables}\n", ASK_SSHD, _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
     if deep:
         body.append(deep_facts.build_program(cluster, host, prerequisites=prerequisites))
-    return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock, has_resources=False)
+    return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
 @functools.cache

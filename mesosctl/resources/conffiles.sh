@@ -27,25 +27,14 @@ divert_conffile() {
 	repaired=$1 repair="let dpkg install $3 without asking about this file"
 	[ ! -e "$2.dpkg-new" ] || repair="finish the installation of $3, which has stopped at this file"
 	if is_dry_run; then return; fi
-
-	if [ -e "$2.dpkg-new" ]; then
-		patiently "$1" env DEBIAN_FRONTEND=noninteractive dpkg --force-confold --configure "$3" ||
-			say "$1" note "the installation of $3 is still unfinished; run: apt-get --fix-broken install"
-	fi
-	_out=$(dpkg-divert --local --no-rename --divert "$2.dpkg-mesosctl" --add "$2" 2>&1) || fail "$1" "cannot divert $2" "$_out"
-	[ ! -e "$2.dpkg-dist" ] || mv "$2.dpkg-dist" "$2.dpkg-mesosctl"
-	[ ! -e "$2.dpkg-new" ] || mv "$2.dpkg-new" "$2.dpkg-mesosctl.dpkg-new"
+	add_diversion "$@"
 }
 
 # undivert_conffile INDEX PATH: after our content is removed. The package's version takes the file's place, unless
 # somebody has added lines that keep the file there.
 undivert_conffile() {
 	is_diverted "$2.dpkg-mesosctl" && writes "$1" || return 0
-
-	if [ -e "$2" ]; then _target=$2.dpkg-dist; else _target=$2; fi
-	[ ! -e "$2.dpkg-mesosctl" ] || mv "$2.dpkg-mesosctl" "$_target"
-	[ ! -e "$2.dpkg-mesosctl.dpkg-new" ] || mv "$2.dpkg-mesosctl.dpkg-new" "$2.dpkg-new"
-	_out=$(dpkg-divert --local --no-rename --remove "$2" 2>&1) || fail "$1" "cannot remove the diversion of $2" "$_out"
+	remove_diversion "$@"
 }
 
 # say_unchanged INDEX FUNCTION PATH: the result of a file or block whose content is right. FUNCTION sends that content, so

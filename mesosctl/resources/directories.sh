@@ -48,12 +48,6 @@ add_own_name() {
 # has_own_entries DIRECTORY ENTRIES
 has_own_entries() { ! own_entries "$1" "$2" false; }
 
-# delete_entry PATH DIRECTORY: for own_entries. The folder between the two goes with its last entry.
-delete_entry() {
-	delete_tree "$1" || return
-	[ "${1%/*}" = "$2" ] || rmdir "${1%/*}" 2>/dev/null || :
-}
-
 # is_ours DIRECTORY: whether the manifest has it.
 is_ours() { recorded "created $1" || recorded "adopted $1"; }
 
@@ -73,12 +67,7 @@ put_directory() {
 	fi
 	notify "$1" "$5"
 	if is_dry_run; then say "$1" pending "$_why"; return; fi
-	if [ "$_why" = create ]; then
-		_out=$(parents "$4/" 2>&1) || fail "$1" "cannot create" "$_out"
-		open_state
-	fi
-	_out=$({ chown "$3" "$4" && chmod "$2" "$4"; } 2>&1) || fail "$1" "cannot set mode and owner" "$_out"
-	say "$1" changed "$_why"
+	write_directory "$@"
 }
 
 # undirectory INDEX PATH ENTRIES: removes a directory that was created here, if it is empty. One that has nothing of
@@ -87,20 +76,8 @@ undirectory() {
 	if ! is_ours "$2"; then say "$1" ok; return; fi
 	if [ -d "$2" ] && recorded "created $2"; then
 		if is_dry_run; then say "$1" pending "remove if empty"; return; fi
-		if rmdir "$2" 2>/dev/null; then
-			forget "$1" "created $2"
-			forget "$1" "adopted $2"
-			ascend "$1" "$2"
-			say "$1" changed remove
-			return
-		fi
+		if remove_directory "$@"; then return; fi
 	fi
 	if is_dry_run; then say "$1" ok; return; fi
-	sort_entries "$2" "$3"
-	recorded "created $2" || kept_names= # one that was created may still go with the last of them
-	if [ -n "$own_names$kept_names" ]; then say "$1" ok "kept: not empty"; return; fi
-	[ -z "$other_names" ] || [ -z "$3" ] || say "$1" note "$2 was kept, because it has files that the cluster did not write"
-	forget "$1" "created $2"
-	forget "$1" "adopted $2"
-	say "$1" ok
+	disown_directory "$@"
 }

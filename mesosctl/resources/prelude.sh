@@ -1,4 +1,4 @@
-# The prelude: the shell functions with which a program checks and changes a host. program.py sends those that a program
+# The prelude: the shell functions with which a program checks and changes a host. prelude.py sends those that a program
 # needs, without comments. They use POSIX sh, coreutils, sed, grep, awk, and the tools of what they manage.
 #
 # This file has what all resources share, and the two simplest: commands and accounts. The others have a file each, such
@@ -7,8 +7,13 @@
 # A program calls one function for each resource. Its first argument is the resource's INDEX, and it takes these steps:
 #   1. Look. If the host is as declared, `say INDEX ok`.
 #   2. `notify` the services that will have to restart.
-#   3. In a dry run, `say INDEX pending`, and stop here. A dry run is not sent what follows `if is_dry_run; then … return; fi`.
+#   3. In a dry run, `say INDEX pending`, and stop here.
 #   4. `record` how to undo the change, make it, and `say INDEX changed`. Or `fail`, which ends the program.
+#
+# Step 4 is a function of its own, in the folder changes/. A dry run is sent nothing from that folder. The function gets
+# the resource's arguments, and reads the variables that step 1 has set, such as _why, the description of the change.
+#
+# A function is sent if its name stands in the place of a command. shell_syntax.py lists the functions that take a callback.
 #
 # The head of the program sets the following. The first two are short, because every script that is sent uses them.
 #   n               the nonce that begins each result line
@@ -68,13 +73,7 @@ command_() {
 
 	notify "$1" "$4"
 	if is_dry_run; then say "$1" pending; return; fi
-
-	say "$1" begin
-	_out=$(exec 2>&1; eval "$3") || fail "$1" "failed with status $?" "$_out"
-	reread_manifest "$3"
-	_out=$(exec 2>&1; eval "$2") || fail "$1" "was done, but its check still fails" "$_out"
-	notes "$1" "$_out"
-	say "$1" changed
+	apply_command "$@"
 }
 
 # uncommand INDEX CHECK REVERT NOTIFY: undoes the state if the host has it.
@@ -83,14 +82,8 @@ uncommand() {
 
 	notify "$1" "$4"
 	if is_dry_run; then say "$1" pending revert; return; fi
-
-	_out=$( (eval "$3") 2>&1) || fail "$1" "cannot be taken back" "$_out"
-	reread_manifest "$3"
-	say "$1" changed revert
+	revert_command "$@"
 }
-
-# reread_manifest SCRIPT: later resources must not act on a line that this script has removed in its subshell.
-reread_manifest() { case $1 in *"forget "*) manifest=$(cat $S/manifest 2>/dev/null) || : ;; esac; }
 
 # notes INDEX TEXT: tells the lines `note: …` of what a check printed. Most print none, and processes cost time.
 notes() { case $2 in *"note: "*) printf '%s\n' "$2" | sed -n "s/^note: /$n $1 note /p" ;; esac; }
@@ -104,14 +97,7 @@ account() {
 
 	_why="create${_login:+ its group}"
 	if is_dry_run; then say "$1" pending "$_why"; return; fi
-
-	if [ -n "$_login" ]; then
-		_out=$(groupadd --system "$2" 2>&1) || fail "$1" "cannot create the group" "$_out"
-	else
-		_out=$(useradd --system $_group --home-dir "$3" --no-create-home --shell /usr/sbin/nologin "$2" 2>&1) || fail "$1" "cannot create the user" "$_out"
-		record "user $2" || unwritten "$1" $S/manifest
-	fi
-	say "$1" changed "$_why"
+	create_account "$@"
 }
 
 # --- The mode of the program ---
@@ -158,22 +144,6 @@ old() {
 	fi
 }
 
-# log_change INDEX: adds a line to the host's log of changes, which `mesosctl audit --all` reads: the time, `by` (run,
-# operator and action) and the resource. A full disk does not make the change fail.
-log_change() {
-	[ -n "${by-}" ] || return 0
-
-	# Once a program, a long log loses its older half, except what tells a revocation where operators' keys are.
-	if [ -z "${logged-}" ] && [ -f $S/changes ] && [ "$(wc -l <$S/changes)" -gt 20000 ]; then
-		{ head -n -10000 $S/changes | grep ' operator in '; tail -n 10000 $S/changes; } >$S/changes.new &&
-			mv $S/changes.new $S/changes
-	fi 2>/dev/null
-	logged=1
-
-	eval "_id=\$id_$1"
-	{ printf '%s\t%s\t%s\n' "$now" "$by" "$_id" >>$S/changes; } 2>/dev/null || :
-}
-
 # fail INDEX MESSAGE [OUTPUT]: reports and ends the program; what follows is reported as skipped by the control machine. The
 # caller sets `cause` where it knows the id of the cause (see engine/failure_causes.py).
 fail() {
@@ -181,19 +151,8 @@ fail() {
 	[ -z "${3-}" ] || printf '%s\n' "$3" | tail -n 40 | lines "$1" out
 	say "$1" failed "$2"
 
-	[ -z "${tmps-}" ] || rm -f $tmps
+	[ -z "${tmps-}" ] || discard $tmps
 	exit 1
-}
-
-# unwritten INDEX PATH: fails because PATH, or a note on it below S, could not be written. The reason is what a trial
-# says: not every shell tells why a redirection or its printf failed.
-unwritten() {
-	_p=${2%/*}
-	while [ ! -d "${_p:-/}" ]; do _p=${_p%/*}; done
-
-	_out=$(head -c 65536 /dev/zero | tee "$S/.mesosctl-trial" "$_p/.mesosctl-trial" 2>&1 >/dev/null)
-	rm -f "$S/.mesosctl-trial" "$_p/.mesosctl-trial"
-	fail "$1" "cannot write $2" "$_out"
 }
 
 # --- The state folder ---
@@ -205,7 +164,7 @@ open_state() {
 	if [ -d $S ]; then
 		[ ! -f $S/manifest ] || manifest=$(cat $S/manifest)
 	elif [ "$w" = 1 ]; then
-		mkdir -p $S/original $S/dirty $S/upload
+		create_state
 	fi
 }
 
@@ -225,41 +184,11 @@ known_format() {
 # recorded LINE: whether the manifest has that line.
 recorded() { case "$nl$manifest$nl" in *"$nl$1$nl"*) return 0 ;; *) return 1 ;; esac; }
 
-# record LINE: adds it to the manifest, before the deed; all of it or nothing.
-record() {
-	recorded "$1" && return
-
-	# A full disk can leave half a line, which is cut off again.
-	if ! printf '%s\n' "$1" >>$S/manifest; then
-		truncate -s $((${#manifest} + (${#manifest} > 0))) $S/manifest
-		return 1
-	fi
-	manifest="${manifest:+$manifest$nl}$1"
-}
-
-# forget INDEX LINE: removes it from the manifest, after the deed is undone.
-forget() {
-	recorded "$2" || return 0
-
-	# grep's status is 1 if no line is left.
-	grep -vxF -e "$2" $S/manifest >$S/manifest.new || [ $? = 1 ] || unwritten "$1" $S/manifest.new
-	durable $S/manifest.new
-	mv $S/manifest.new $S/manifest
-	manifest=$(cat $S/manifest)
-}
-
 # notify INDEX SERVICES: their process no longer has the present configuration. Called before the change, so that an
 # interrupted run cannot lose it.
 notify() {
 	for _s in $2; do
-		if ! is_dry_run; then
-			# A change that is then rejected takes back only its own marks.
-			[ -e "$S/dirty/$_s" ] || marks="$marks $1:$_s"
-			printf '' >"$S/dirty/$_s" || unwritten "$1" "$S/dirty/$_s"
-		fi
+		is_dry_run || mark_dirty "$1" "$_s"
 		dirty="$dirty $_s "
 	done
 }
-
-# durable PATHS: writes files and folders to the disk. An old `sync` takes no arguments.
-durable() { sync "$@" 2>/dev/null || sync; }

@@ -5,7 +5,7 @@ that differ. It prints a result line for each resource; `reader.py` documents an
 
 A program has two parts:
 
-1. The "prelude" defines the shell functions that do the work. They come from the `*.sh` files of this folder.
+1. The "prelude" defines the shell functions that do the work. `prelude.py` selects them.
 2. The "steps" are calls of those functions, one for each resource. The first argument is always the resource's index in
    the list, as in `account 3 mesos /var/lib/mesos`. Most functions that undo a resource begin with `un`, as in
    `undirectory`.
@@ -31,6 +31,8 @@ from typing import TypeGuard
 from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.abbreviations import LONGEST_SENT_TEXT, abbreviate
 from mesosctl.resources.home_files import HomeBlock, HomeFile, HomeFileReverted
+from mesosctl.resources.prelude import build_prelude, define_functions
+from mesosctl.resources.shell_syntax import parse_script, without_comments
 from mesosctl.resources.types import (
     Account,
     Archive,
@@ -50,37 +52,6 @@ from mesosctl.resources.types import (
 )
 from mesosctl.support.frozen import frozen
 
-PRELUDE_FILES = (
-    "prelude",
-    "files",
-    "blocks",
-    "site_lines",
-    "conffiles",
-    "home_files",
-    "archives",
-    "directories",
-    "trees",
-    "file_checks",
-    "package_locks",
-    "packages",
-    "site_packages",
-    "updates",
-    "unmanaged_servers",
-    "services",
-    "lock",
-)
-"""The files of the prelude, without their extension."""
-
-_FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
-"""Matches one function definition: a single line, or all lines up to a closing brace in the first column."""
-_FUNCTION_SERIES = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
-"""A series of consecutive function definitions."""
-_DRY_RUN_RETURN = re.compile(
-    r"^\tif is_dry_run; then(?: .*; return(?: 1)?; fi|\n(?:\t\t.*\n)*\t\treturn\n\tfi)\n", re.M
-)
-"""Matches the statement, at the outermost level of a function, with which a dry run leaves that function."""
-_WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
-"""Matches a word that could be the name of a shell function. Variables and parts of paths do not match."""
 _PLAIN_CHECK = re.compile(r":|true|(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
 """Matches a `Command.check` that is one silent command with literal arguments. Such a check needs no subshell."""
 
@@ -193,24 +164,36 @@ def compile_program(
     if mode.before_writing:
         body.append("before_writing=1\n")
 
-    if mode.revert:
-        body += _compile_revert_steps(resources)
-    else:
-        resources_to_compile = resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources]
-        body += _compile_steps(resources_to_compile, write=mode.write)
-    return assemble_program(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
+    if not mode.write:
+        resources = [_reduce_to_check(item, mode) for item in resources]
+    body += _compile_revert_steps(resources) if mode.revert else _compile_steps(resources, write=mode.write)
+    evaluated = [script for item in resources for script in _list_scripts(item, revert=mode.revert)]
+    return assemble_program(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock, evaluated=evaluated)
 
 
-def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
+def _list_scripts(item: Resource, *, revert: bool) -> tuple[str, ...]:
+    """Return the fields of a resource that its step runs as shell code. All other fields are data."""
+    if isinstance(item, Command):
+        return (item.revert_if or item.check, item.revert) if revert else (item.check, item.apply)
+    if isinstance(item, Service):
+        return (item.ready, item.needs, item.member)
+    return ()
+
+
+def _reduce_to_check(item: Resource, mode: Mode) -> Resource:
     """Return the resource without the fields that only a real run needs.
 
     For package resources, clearing `proxy` also prevents a side effect. The program would otherwise export the proxy
     variables, which would affect the checks of later resources.
     """
+    if isinstance(item, Command):
+        # The check of a revert only asks whether there is a script.
+        return replace(item, apply="", revert=":" if item.revert else "")
+    if mode.revert:
+        return item
+
     if isinstance(item, File) and item.merge:
         item = replace(item, merge=None)
-    if isinstance(item, Command):
-        return replace(item, apply="")
     if isinstance(item, Block | HomeFile) and len(item.content) > LONGEST_SENT_TEXT:
         return replace(item, content=abbreviate(format_block(item) if isinstance(item, Block) else item.content))
     if isinstance(item, Packages):
@@ -241,13 +224,15 @@ def assemble_program(
     write: bool,
     lock: Lock | None = None,
     unlock: bool = False,
-    has_resources: bool = True,
+    evaluated: Sequence[str] = (),
 ) -> str:
     """Return a whole program for the shell code in `body`.
 
     The program defines the prelude functions that `body` calls, takes the host's lock if `lock` is given, and runs
-    `body`. Its last line of output is `NONCE end`. A dry run gets no code that changes resources, and neither does a
-    program without `has_resources`, whose text may mention a word such as `packages` by chance.
+    `body`. Its last line of output is `NONCE end`. Without `write`, it gets no function that changes resources.
+
+    Each item of `body` must consist of whole commands. Quoted text counts as data, so `evaluated` must list any scripts
+    that `body` passes to `eval`.
     """
     # The prelude calls the nonce `n`, and `w` says whether the program may write.
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
@@ -267,20 +252,18 @@ def assemble_program(
     # The prelude buffers result lines. Its function `speak` prints what is left in the buffer.
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
 
-    called: frozenset[str] = frozenset().union(*map(_find_called_functions, parts))
-    return "".join([_build_prelude(called, write=write and has_resources), *parts])
+    return "".join([build_prelude([*parts, *evaluated], write=write), *parts])
 
 
 def format_command_as(account: UserAccount, *words: str) -> str:
     """Return shell code with which root runs a command with an account's rights, for use outside a program."""
-    _, functions = _load_prelude(write=True)
-    return f"{functions['as_owner']}as_owner {account.uid}:{account.gid} {_quote_words(*words)}"
+    definitions = define_functions(frozenset({"as_owner"}))
+    return f"{definitions}as_owner {account.uid}:{account.gid} {_quote_words(*words)}"
 
 
 def format_write_test(writer: UserAccount | None, path: str) -> str:
     """Return shell code that prints why a `HomeBlock` with this writer and path would be skipped, or nothing."""
-    _, functions = _load_prelude(write=True)
-    definitions = "".join(functions[name] for name in ("as_owner", "is_home_missing", "find_write_obstacle"))
+    definitions = define_functions(frozenset({"find_write_obstacle"}))
     return f"{definitions}find_write_obstacle {_quote_words(path, *_describe_writer(writer))}"
 
 
@@ -299,59 +282,6 @@ def read_script(path: str) -> str:
 def read_compact_script(path: str) -> str:
     """Return the script at `path` without its blank lines and comment lines, so that less has to be sent."""
     return without_comments(read_script(path))
-
-
-def without_comments(script: str) -> str:
-    """Return a script without its blank lines and comment lines.
-
-    Such lines are removed even inside quotes, so no quoted text in the script may contain them.
-    """
-    return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
-
-
-def without_indentation(script: str) -> str:
-    """Return a script without the tabs that begin its lines, so that less has to be sent.
-
-    The tabs are removed even inside quotes, so no quoted text in the script may need them.
-    """
-    return re.sub(r"(?m)^\t+", "", script)
-
-
-@functools.cache
-def _load_prelude(*, write: bool) -> tuple[str, dict[str, str]]:
-    """Return the prelude's top-level statements, and the definitions of its functions by name."""
-    text = "".join(read_compact_script(f"resources/{name}.sh") for name in PRELUDE_FILES)
-    functions = {
-        match[1]: without_indentation(match[0] if write else _cut_after_dry_run(match[0]))
-        for match in _FUNCTION.finditer(text)
-    }
-    return _FUNCTION.sub("", text), functions
-
-
-def _cut_after_dry_run(function: str) -> str:
-    """Return a function's definition without the lines that a dry run never reaches."""
-    last_statement = _DRY_RUN_RETURN.search(function)
-    return function[: last_statement.end()] + "}\n" if last_statement else function
-
-
-@functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
-def _find_called_functions(text: str) -> frozenset[str]:
-    """Return the names of the prelude functions that this shell code may call, because their names occur in it."""
-    _, functions = _load_prelude(write=True)
-    return frozenset(functions.keys() & _WORD.findall(text))
-
-
-@functools.cache
-def _build_prelude(called: frozenset[str], *, write: bool) -> str:
-    """Return the prelude with only the `called` functions, and the functions that they call in turn.
-
-    The prelude must be small, because each program carries its own copy.
-    """
-    statements, functions = _load_prelude(write=write)
-    needed = called.union(*(_find_called_functions(functions[name]) for name in called))
-    if needed != called:
-        return _build_prelude(needed, write=write)
-    return statements + "".join(text for name, text in functions.items() if name in needed)
 
 
 def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[str]:
@@ -393,15 +323,15 @@ def _find_repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
     of that name. Each command evaluates the text in its own subshell, so functions of different commands cannot clash.
     """
     scripts = (script for item in resources if isinstance(item, Command) for script in (item.check, item.apply))
-    # The pieces at odd indices are the definitions.
-    counts = Counter(definitions for script in scripts for definitions in _split_at_functions(script)[1::2])
+    counts = Counter(text for script in scripts for defines, text in _split_at_functions(script) if defines)
     return {text: f"functions_{number}" for number, (text, count) in enumerate(counts.items()) if count > 1}
 
 
 @functools.lru_cache(maxsize=256)
-def _split_at_functions(script: str) -> Sequence[str]:
-    """Split a script into pieces. Those at odd indices are series of function definitions."""
-    return _FUNCTION_SERIES.split(script)
+def _split_at_functions(script: str) -> Sequence[tuple[bool, str]]:
+    """Return the parts of a script, and for each whether it is a series of function definitions."""
+    series = groupby(parse_script(script), key=lambda piece: bool(piece.function))
+    return [(defines, "".join(piece.text for piece in pieces)) for defines, pieces in series]
 
 
 def _compile_command(item: Command, index: int, variable_by_definitions: Mapping[str, str]) -> str:
@@ -412,10 +342,11 @@ def _compile_command(item: Command, index: int, variable_by_definitions: Mapping
     """
 
     def quote_script(script: str) -> str:
-        return "".join(
+        quoted = "".join(
             f'"${variable_by_definitions[piece]}"' if piece in variable_by_definitions else _q(piece)
-            for piece in _split_at_functions(script)
+            for _, piece in _split_at_functions(script)
         )
+        return quoted or "''"
 
     # The last argument tells the prelude that the check needs no subshell.
     plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""

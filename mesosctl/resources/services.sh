@@ -18,94 +18,8 @@ unit() {
 	fi
 }
 
-# control MANAGER VERB NAME: start, stop, restart, enable or disable. systemd refuses a unit that was started often of
-# late; that is meant for one that dies, not for changes by an operator.
-control() {
-	if [ "$1" = systemd ]; then
-		systemctl reset-failed "$3.service" 2>/dev/null
-		timeout "$limit" systemctl "$2" "$3.service"
-		return
-	fi
-	case $2 in
-	enable) if command -v update-rc.d >/dev/null; then update-rc.d "$3" defaults; elif command -v chkconfig >/dev/null; then chkconfig "$3" on; fi ;;
-	disable) if command -v update-rc.d >/dev/null; then update-rc.d "$3" remove; elif command -v chkconfig >/dev/null; then chkconfig "$3" off; fi ;;
-	*) timeout "$limit" "/etc/init.d/$3" "$2" ;;
-	esac
-}
-
-# restarts MANAGER NAME: prints how often systemd has restarted a service.
-restarts() {
-	_count=
-	[ "$1" != systemd ] || _count=$(systemctl show -p NRestarts "$2.service" 2>/dev/null)
-	_count=${_count#NRestarts=}
-	echo "${_count:-0}"
-}
-
-# name_exits: sets late and cause for a service that keeps exiting.
-name_exits() { late="the service keeps exiting" cause=keeps-ending; }
-
 # is_ready COMMAND
 is_ready() { (eval "$1") >/dev/null 2>&1; }
-
-# may_listen PORT: fails only if it is clear that nothing listens there. 0 stands for an unknown port.
-may_listen() { [ "$1" = 0 ] || [ -n "$(ss -Hltn "sport = :$1" 2>/dev/null || echo unknown)" ]; }
-
-# gets_ready COMMAND PORT: whether it succeeds within two seconds. Its processes take time from the starting service, so
-# it runs only once while the port is closed. That once is for a service whose own files name another port.
-gets_ready() {
-	for _try in 1 2 3 4 5 6 7 last; do
-		sleep 0.25
-		[ $_try = last ] || may_listen "$2" || continue
-		! is_ready "$1" || return 0
-	done
-	return 1
-}
-
-# wait_ready SECONDS COMMAND MANAGER NAME NEEDS PORT: asks until the service is ready, or its time is up. Gives up early if
-# the service keeps exiting, or if what it needs has been absent for 20 seconds without a break. NEEDS exits with 75 while
-# that is on its way, as a leader is during an election. Sets late, which says why the wait was given up, and cause.
-wait_ready() {
-	[ -n "$2" ] || return 0
-	speak
-	_began=$(date +%s)
-	! is_ready "$2" || return 0
-	_end=$((_began + $1))
-	_before=$(restarts "$3" "$4")
-	_absent_since=
-	until gets_ready "$2" "$6"; do
-		_now=$(date +%s)
-		_missing=
-		# Most services are ready within ten seconds, and hundreds of them need not ask their servers meanwhile.
-		if [ -n "$5" ] && [ $((_now - _began)) -ge 10 ] && _missing=$( (eval "$5") 2>/dev/null) && [ -n "$_missing" ]; then
-			_absent_since=${_absent_since:-$_now}
-		else
-			_absent_since=
-		fi
-
-		if [ -n "$_missing" ] && { [ "$_now" -ge $_end ] || [ $((_now - ${_absent_since:-$_now})) -ge 20 ]; }; then
-			late=${_missing#* } cause=${_missing%% *}
-			return 1
-		fi
-		late="not ready within $1 seconds"
-		[ "$_now" -lt $_end ] || return 1
-		[ $(($(restarts "$3" "$4") - _before)) -lt 3 ] || { name_exits; return 1; }
-	done
-}
-
-# stays_up MANAGER NAME: whether a service still runs ten seconds after it was started, and was not started again
-# meanwhile: one that ends and starts as often as it is looked at seems to run. Sets late and cause, as wait_ready does.
-stays_up() {
-	speak
-	_began=$(date +%s)
-	_before=$(restarts "$1" "$2")
-	for _ in 1 2 3 4 5 6 7 8 9 10; do
-		sleep 1
-		case $1 in
-		systemd) systemctl is-active --quiet "$2.service" && [ "$(restarts "$1" "$2")" = "$_before" ] ;;
-		*) "/etc/init.d/$2" status >/dev/null 2>&1 ;;
-		esac || { name_exits; return 1; }
-	done
-}
 
 # said NAME: what a service wrote to the journal of late, without what would hide a reason: the list of flags that a program
 # prints after it has refused one, stack frames, and the news of ZooKeeper's client.
@@ -171,13 +85,6 @@ is_settled() {
 		[ ! -L "/etc/systemd/system/$1.service" ] && [ ! -L "/run/systemd/system/$1.service" ] && ! may_restart "$1" 0
 }
 
-# is_untouched NAME: whether a unit was enabled here, which loaded it, and has since got neither a start, a change nor a
-# drop-in. Its first start needs no reload, which would cost half as much as the start itself.
-is_untouched() {
-	recorded "enabled $1" && ! recorded "started $1" && ! may_restart "$1" 0 &&
-		[ ! -d "/etc/systemd/system/$1.service.d" ] && [ ! -d "/run/systemd/system/$1.service.d" ]
-}
-
 # note_drop_ins INDEX NAME: names the drop-ins that override a unit of mesosctl. They stay: they are the administrator's.
 note_drop_ins() {
 	[ "$2" != docker ] || return 0
@@ -206,9 +113,7 @@ service() {
 	_others=
 	[ -n "$active" ] || [ "${12}" = 0 ] || _others=$(strangers "$2" "${12}" | awk '{ printf " %s", $1 }')
 	if [ -z "$loaded" ] && [ "$w" = 1 ] && [ "$3" = systemd ] && [ "$6" = 0 ]; then
-		[ -z "$_unmask" ] || _out=$(exec 2>&1; systemctl unmask "$2.service" && systemctl unmask --runtime "$2.service") ||
-			fail "$1" "cannot unmask" "$_out"
-		systemctl daemon-reload
+		load_unit "$@"
 		unit "$2" "$3"
 	fi
 	if [ -n "$9" ] && [ "$w" = 0 ]; then
@@ -255,33 +160,7 @@ service() {
 		say "$1" ok
 		return
 	fi
-	[ -z "$_what" ] || say "$1" begin
-	if [ -n "$_enable" ]; then
-		record "enabled $2" || unwritten "$1" $S/manifest
-		# systemctl also reloads the units for that
-		_out=$(control "$3" enable "$2" 2>&1) || fail "$1" "cannot enable" "$_out"
-	elif [ "$3" = systemd ] && [ -n "$stale$_do" ] && ! { [ "$stale$_do" = start ] && is_untouched "$2"; }; then
-		# systemd does not notice a first drop-in by itself, so NeedDaemonReload is not enough
-		systemctl daemon-reload
-	fi
-	# what did not do its work before a restart that only a change makes need not do it after, if others are missing
-	_idle=
-	if [ "$_do$8" = restart0 ] && [ -n "$4" ] && ! is_ready "$4"; then
-		[ -n "${11}" ] && [ -z "$( (eval "${11}") 2>/dev/null)" ] || _idle=1
-	fi
-	if [ -n "$_do" ]; then
-		[ "$_do" = restart ] && [ -z "$_others" ] || record "started $2" || unwritten "$1" $S/manifest
-		[ "$6" = 0 ] || record "restarting $2" || unwritten "$1" $S/manifest
-		[ -z "$_others" ] || _out=$(dismiss "$2" "${12}" 2>&1) || fail "$1" "cannot stop process$_others" "$_out"
-		_out=$(control "$3" "$_do" "$2" 2>&1) || fail "$1" "cannot $_do" "$_out$nl$(why "$3" "$2" "${10}")"
-	fi
-	if [ -n "$_do" ] || { [ -n "$active" ] && [ "$8" = 1 ] && [ "$6" = 0 ]; }; then
-		if [ -n "$_idle" ]; then stays_up "$3" "$2"; else wait_ready "$5" "$4" "$3" "$2" "${11}" "${12}"; fi ||
-			fail "$1" "$late" "$(why "$3" "$2" "${10}")"
-	fi
-	[ ! -e "$S/dirty/$2" ] || rm -f "$S/dirty/$2"
-	forget "$1" "restarting $2"
-	if [ -n "$_what" ]; then say "$1" changed "$_what"; else say "$1" ok; fi
+	apply_service "$@"
 }
 
 # unservice INDEX NAME MANAGER BACK: stops and disables what was started and enabled here. BACK: 1 enables the units again
@@ -300,17 +179,5 @@ unservice() {
 	_what="$_do${_do:+${_disable:+ and }}$_disable"
 	if [ -z "$_what" ]; then say "$1" ok; return; fi
 	if is_dry_run; then say "$1" pending "$_what"; return; fi
-	say "$1" begin
-	[ -z "$_do" ] || _out=$(control "$3" stop "$2" 2>&1) || fail "$1" "cannot stop" "$_out"
-	[ -z "$_disable" ] || _out=$(control "$3" disable "$2" 2>&1) || fail "$1" "cannot disable" "$_out"
-	forget "$1" "started $2"
-	forget "$1" "enabled $2"
-	forget "$1" "restarting $2"
-	rm -f "$S/dirty/$2"
-	for _unit in $_replaced; do
-		rm -f "/run/systemd/system/$_unit.d/mesosctl.conf"
-		_out=$(systemctl enable "$_unit" 2>&1) || say "$1" note "cannot enable $_unit again: $(echo $_out)"
-		forget "$1" "replaced $2 $_unit"
-	done
-	say "$1" changed "$_what"
+	remove_service "$@"
 }

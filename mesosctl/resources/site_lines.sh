@@ -71,22 +71,3 @@ read_site_lines() {
 	esac
 	[ -n "$_is_site_file" ] || _site_lines=$(select_lines site <"$2") || fail "$1" "cannot read $2 with awk"
 }
-
-# leave_to_site INDEX PATH: forgets that we have created or replaced a file. Its folders are no longer ours either.
-leave_to_site() {
-	forget "$1" "original $2"
-	rm -f "$S/original/$(printf %s "$2" | tr / %)"
-	forget "$1" "unended $2"
-
-	_p=$2
-	while [ -n "$_p" ]; do
-		forget "$1" "created $_p"
-		_p=${_p%/*}
-	done
-}
-
-# require_merged_text INDEX PATH CHECKSUM: fails if the file was edited after the control machine had read it. The program
-# sets merge_source, merge_undo and merge_remainder around the step of a resource with a `Merge` (see types.py).
-require_merged_text() {
-	[ "$3" = "$merge_source  -" ] || fail "$1" "$2 has changed since this run began; run it again"
-}

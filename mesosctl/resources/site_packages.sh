@@ -28,20 +28,6 @@ inspect_site_packages() {
 	done
 }
 
-# mark_site_packages INDEX MANAGER: protects the unmarked packages. The package manager must know too, because it removes
-# a package that came as a dependency once nothing needs it.
-mark_site_packages() {
-	[ -n "$unmarked" ] || return 0
-	case $2 in
-	apt) patiently "$1" apt-mark manual $unmarked ;;
-	dnf)
-		case $(readlink -f "$(command -v dnf)") in *dnf5) _reason=user ;; *) _reason=install ;; esac
-		patiently "$1" manage dnf -C mark $_reason $unmarked
-		;;
-	esac || fail "$1" "cannot mark$unmarked as manually installed$_late" "$_out"
-	for _name in $unmarked; do record "site-package $_name" || unwritten "$1" $S/manifest; done
-}
-
 # site_packages INDEX MANAGER NAMES: installs and protects the packages, and removes no other.
 site_packages() {
 	inspect_site_packages "$2" "$3"
@@ -49,17 +35,7 @@ site_packages() {
 	site_change="install $lacking"
 	[ -n "$lacking" ] || site_change="mark$unmarked as manually installed"
 	if is_dry_run; then say "$1" pending "$site_change"; return; fi
-
-	say "$1" begin
-	if [ -n "$lacking" ]; then
-		prepare_installation "$1" "$2"
-		add_or_fail "$1" "$2" "$lacking" ""
-		inspect_site_packages "$2" "$3"
-		# yum, and dnf with strict=0, skip an unknown name and succeed.
-		[ -z "$lacking" ] || fail "$1" "$2 has not installed $lacking; check the name" "$_out"
-	fi
-	mark_site_packages "$1" "$2"
-	say "$1" changed "$site_change"
+	install_site_packages "$@"
 }
 
 # keep_site_packages INDEX MANAGER NAMES: before a reset, protects the names that were listed after the last bootstrap.

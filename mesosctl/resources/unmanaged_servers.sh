@@ -62,22 +62,3 @@ starter() {
 	_parent=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$1/status" 2>/dev/null)
 	[ "${_main:-0}" -gt 1 ] && { [ "$_main" = "$1" ] || [ "$_main" = "$_parent" ]; }
 }
-
-# dismiss SERVICE PORT: ends its strangers, and sees to it that no unit starts them again. What they have started themselves,
-# such as tasks, lives on.
-dismiss() {
-	strangers "$1" "$2" | while read -r _pid _unit; do
-		if starter "$_pid" "$_unit"; then
-			mkdir -p "/run/systemd/system/$_unit.d" &&
-				printf '[Service]\nKillMode=process\n' >"/run/systemd/system/$_unit.d/mesosctl.conf" &&
-				record "replaced $1 $_unit" && systemctl daemon-reload && systemctl disable "$_unit" &&
-				timeout "$limit" systemctl stop "$_unit" || exit 1
-		fi
-		_tries=0
-		while kill -0 "$_pid" 2>/dev/null; do
-			if [ $_tries -ge 120 ]; then kill -s KILL "$_pid"; elif [ $((_tries % 20)) = 0 ]; then kill "$_pid"; fi
-			_tries=$((_tries + 1))
-			command sleep 0.5
-		done
-	done
-}

@@ -59,20 +59,9 @@ list_updates() {
 
 # os_updates INDEX MANAGER HELD: apt removes no package for an update, and installs new ones such as a kernel.
 os_updates() {
-	if [ "$w" = 1 ]; then
-		say "$1" begin
-		# a source that cannot be read was refused or accepted with the plan
-		if [ "$2" = apt ]; then
-			mend "$1" && patiently "$1" manage apt update
-		else
-			refresh_metadata "$2"
-			[ -z "$_unread" ] || say "$1" note "a package source was left out: $_unread"
-		fi
-	fi
+	is_dry_run || prepare_updates "$@"
 	list_updates "$2" "$3" || fail "$1" "cannot list the updates" "$_told"
 	if [ -z "$_updates" ]; then say "$1" ok; return; fi
 	if is_dry_run; then say "$1" pending "$_updates"; return; fi
-	if [ "$2" = apt ]; then _verb="upgrade --with-new-pkgs"; else _verb="update $readable_only"; fi
-	patiently "$1" manage "$2" $_verb $(holding "$2" "$3") || fail "$1" "cannot install the updates$_late" "$_out"
-	say "$1" changed "$_updates"
+	install_updates "$@"
 }

@@ -44,8 +44,8 @@ def root(rpms: Path, tmp_path: Path) -> Path:
     return tmp_path
 
 
-def run(root: Path, *body: str) -> PrintedValues:
-    program = assemble_program([TELL, f"PATH={root}:$PATH limit=120\n", *body], nonce="n", write=False)
+def run(root: Path, *body: str, write: bool = False) -> PrintedValues:
+    program = assemble_program([TELL, f"PATH={root}:$PATH limit=120\n", *body], nonce="n", write=write)
     answer = PrintedValues("n")
     for line in subprocess.check_output(["sh", "-s"], input=program, text=True).splitlines():
         answer.add_line(line)
@@ -63,7 +63,7 @@ def test_upgrades_are_foreseen_and_made_together(root: Path, name: str, upgraded
     )
     assert (foreseen.upgraded, foreseen.unforeseen) == (upgraded, ("other",))
     query = f"$(rpm -q --qf '%{{VERSION}} ' openssl-libs openssh-server)$(missing dnf {name})"
-    answer = run(root, f'add_packages 0 dnf {name} ""\ntell versions "{query}"\n')
+    answer = run(root, f'add_packages 0 dnf {name} ""\ntell versions "{query}"\n', write=True)
     assert answer.first("versions").strip() == versions
 
 

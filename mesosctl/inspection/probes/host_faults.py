@@ -13,7 +13,8 @@ from mesosctl.engine.failure_causes import KEEPS_EXITING
 from mesosctl.engine.scripts import render_script
 from mesosctl.facts.runtime import MARKER
 from mesosctl.problems import Problem, Severity
-from mesosctl.resources.program import STATE_DIR, without_comments
+from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.shell_syntax import without_comments
 from mesosctl.tasks.firewall import task_port_filter
 
 

@@ -17,7 +17,7 @@ from enum import StrEnum
 
 from mesosctl.engine.scripts import render_script
 from mesosctl.model import Cluster
-from mesosctl.resources.program import without_comments
+from mesosctl.resources.shell_syntax import without_comments
 from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN
 from mesosctl.shared.marathon_model.names_trouble import PROBE_NAME
 from mesosctl.support.text import printable

@@ -26,7 +26,7 @@ from mesosctl.inspection.status import control_machine, disasters, disks, unlist
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
-from mesosctl.resources.program import without_comments, without_indentation
+from mesosctl.resources.shell_syntax import without_comments, without_indentation
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.expiry import CRITICAL_PERIOD

@@ -44,8 +44,7 @@ apt_source() {
 }
 
 dnf_source() {
-	delete_tree "$1/repodata" "$1/cache" &&
-		printf %s "$2" | base64 -d | untar "$1" &&
+	printf %s "$2" | base64 -d | untar "$1" &&
 		cat >"$1/bundle.repo" <<-END &&
 			[mesosctl-bundle]
 			name=Bundle of mesosctl

@@ -13,6 +13,7 @@ if ! (cd "$source" && printf %s "$sums" | sha256sum --check --quiet); then
 	exit 1
 fi
 if [ -n "$index" ]; then
+	[ "$manager" = apt ] || delete_tree "$source/repodata" "$source/cache" || exit 1
 	package_source "$manager" "$source" "$index" && : >"$mark" || exit 1
 fi
 # shellcheck disable=SC2086

@@ -130,6 +130,7 @@ class Host:
             S=$PWD/state dirty= service=docker docker=$PWD/docker config=$PWD/etc/daemon.json
             {docker_restart.read_restart_script()}
             {read_compact_script("resources/trees.sh")}{read_compact_script("resources/files.sh")}
+            {read_compact_script("resources/changes/files.sh")}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             PATH=$PWD:$PATH

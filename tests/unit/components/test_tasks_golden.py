@@ -19,21 +19,15 @@ import pytest
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
 from mesosctl.facts import make_typical_facts
-from mesosctl.inventory.load import load_inventory
-from mesosctl.model import Cluster, Host, Ssh
-from mesosctl.model.distribution import Bundle
+from mesosctl.model import Ssh
 from mesosctl.operations.setup import rendered
 from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import Block, FileReverted, Resource, ServiceRemoved
 from mesosctl.tasks import COMPONENT_NAMES, STAGES, resources_of
-from mesosctl.tasks.mesos.python import platform_of
 from tests.helpers.calls import count_own_calls
 from tests.helpers.recordings.expected_files import UPDATE
-from tests.unit.components.made_up import KEYS, facts_of
-
-GOLDEN = Path(__file__).parents[1] / "golden"
-CASES = sorted(path.parent.name for path in GOLDEN.glob("*/inventory.yaml"))
-FAMILIES = ["debian", "redhat"]
+from tests.unit.components.golden_hosts import CASES, FAMILIES, GOLDEN, different_hosts, load
+from tests.unit.components.made_up import facts_of
 
 
 def render_host(cluster, host, facts) -> list[rendered.Rendered]:
@@ -45,21 +39,6 @@ def render_host(cluster, host, facts) -> list[rendered.Rendered]:
 def _secrets(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GOLDEN_PASSWORD", "p@:/%&<'\"$ \\é")
     monkeypatch.setenv("GOLDEN_ZK", "zk$ecret'")
-
-
-def load(case: str) -> Cluster:
-    cluster = load_inventory(GOLDEN / case / "inventory.yaml")
-    bundles = {
-        platform: Bundle(Path("state/bundles/bundle.tar.gz"), "b" * 64)
-        for host in cluster.hosts
-        for family in FAMILIES
-        if (platform := platform_of(host, facts_of(family)))
-    }
-    return dataclasses.replace(cluster, keys=KEYS, state_dir=Path("state"), bundles=bundles)
-
-
-def different_hosts(cluster: Cluster) -> list[Host]:
-    return list({host.roles: host for host in reversed(cluster.hosts)}.values())
 
 
 def described(resource: Resource) -> str:

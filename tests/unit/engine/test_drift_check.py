@@ -236,7 +236,6 @@ def test_a_dry_run_carries_no_content_of_files():
 
 
 def test_a_program_without_resources_carries_no_function_for_files():
-    """A word in a text of the prelude counts as a call, so one that is a function's name can pull in most others."""
     text = compile_program([], APPLY, nonce="n", step_timeout=60)
 
     assert len(text) < 4000

@@ -7,7 +7,7 @@ import pytest
 
 from mesosctl import resources
 
-SERVICES = Path(resources.__path__[0]) / "services.sh"
+RESOURCES = Path(resources.__path__[0])
 ABSENT = "echo no-master none is running"
 ELECTING = "{ echo no-master none leads; exit 75; }"
 
@@ -26,7 +26,8 @@ ELECTING = "{ echo no-master none leads; exit 75; }"
 )
 def test_only_a_lasting_absence_ends_the_wait_early(needs, ready_at, outcome):
     script = f"""
-        . "$1"
+        . "$1/services.sh"
+        . "$1/changes/services.sh"
         time=0
         date() {{ echo $time; }}
         speak() {{ :; }}
@@ -34,4 +35,4 @@ def test_only_a_lasting_absence_ends_the_wait_early(needs, ready_at, outcome):
         gets_ready() {{ time=$((time + 10)); [ $time -ge {ready_at} ]; }}
         if wait_ready 300 false systemd agent "$2" 0; then echo "$time ready"; else echo "$time $cause: $late"; fi
     """
-    assert subprocess.check_output(["sh", "-c", script, "sh", SERVICES, needs], text=True).strip() == outcome
+    assert subprocess.check_output(["sh", "-c", script, "sh", RESOURCES, needs], text=True).strip() == outcome

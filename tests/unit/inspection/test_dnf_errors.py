@@ -28,13 +28,18 @@ say() { echo "$3"; }
     [
         ("inspection/proxy/proxy_sources.sh", 'try_dnf_source gone; echo "$outcome"', f"status 404 from {URL}"),
         ("inspection/package_sources.sh", "try_repository gone url file", f"file|url|repository gone: {STATUS}"),
-        ("resources/packages.sh", "dnf_update 0", "the package source gone cannot be read (mesosctl check shows why)"),
+        (
+            "resources/changes/packages.sh",
+            "dnf_update 0",
+            "the package source gone cannot be read (mesosctl check shows why)",
+        ),
     ],
 )
 def test_a_missing_repository_is_explained(tmp_path, version, script, call, expected):
     (tmp_path / "dnf").write_text(f"#!/bin/sh\ncat >&2 <<'END'\n{ERRORS[version]}END\nexit 1\n")
     (tmp_path / "dnf").chmod(0o755)
-    functions = read_script("resources/package_locks.sh") + read_script(script).removesuffix("try_sources\n")
+    functions = read_script("resources/packages.sh") + read_script("resources/changes/package_locks.sh")
+    functions += read_script(script).removesuffix("try_sources\n")
 
     done = subprocess.run(
         ["sh", "-c", functions + SETUP + call],

@@ -1,5 +1,5 @@
 # Waiting for other package managers: a host that has just booted runs apt-daily and unattended-upgrades. A part of the
-# prelude: see prelude.sh.
+# prelude: see ../prelude.sh.
 
 # holder TEXT: succeeds if a package manager reports there that another one has its lock. Sets _held to its name.
 holder() {

@@ -1,4 +1,4 @@
-# Checks files that a shared tool reads: content that the tool rejects is never put in place. A part of the prelude: see prelude.sh.
+# Checks files that a shared tool reads: content that the tool rejects is never put in place. A part of the prelude: see ../prelude.sh.
 
 # judge PATH CONTENT: which tool checks which files. Fails, and prints the tool's words to standard error, if it rejects
 # what the file CONTENT holds as PATH. $C/d has CONTENT under its later name, and its later neighbours.

@@ -1,0 +1,274 @@
+# Installs, updates and removes OS packages. The checks are in ../packages.sh.
+
+# manage MANAGER ARGUMENTS…: the package manager without questions; it fails at once if another one has its lock.
+manage() {
+	_manager=$1
+	shift
+	case $_manager in
+	apt)
+		DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 timeout "$limit" apt-get $(source_options apt) -y -q \
+			-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
+		;;
+	*) timeout "$limit" "$_manager" $(source_options "$_manager") -y -q --setopt=exit_on_lock=1 "$@" ;;
+	esac
+}
+
+# apt_update INDEX: a broken source matters only if the installation fails. So apt's complaints are kept in _warned for
+# that case. With pauses between its retries, apt 2.6 can wait for ever on a dead list of mirrors.
+apt_update() {
+	patiently "$1" manage apt -o Acquire::Retries::Delay=false update || [ -z "$_late" ] ||
+		fail "$1" "apt-get cannot update the package lists$_late" "$_out"
+	_warned=$(printf '%s\n' "$_out" | sed -n '/^Err:/{N;p;d;}; /^[WE]: /p')
+	# A download has a number, and only its last line counts: apt may succeed with another compression.
+	_broken=$(printf '%s\n' "$_out" | awk '
+		/^(Err|Get|Hit|Ign):/ { sub(/^cdrom:.*/, "cdrom:", $2); failed[substr($1, 5)] = /^Err/ ? $2 : "" }
+		END { for (number in failed) print failed[number] }' | sort -u)
+	for _source in $_broken; do note_broken_source "$1" "$_source"; done
+}
+
+# dnf_update INDEX: the same for dnf, which says why a repository is broken only if it may not skip it.
+dnf_update() {
+	if [ -z "${dnf_errors-}" ]; then
+		patiently "$1" manage dnf --setopt='*.skip_if_unavailable=0' makecache && return
+		[ -z "$_late" ] || return 1
+		dnf_errors=$_out
+		# The first wording is dnf 4's, and the second is dnf 5's.
+		_broken=$(printf '%s\n' "$_out" | sed -n -e "s/.* metadata for repo '\([^']*\)'.*/\1/p" \
+			-e 's/.* metadata .*for repository "\([^"]*\)".*/\1/p')
+		for _source in $_broken; do note_broken_source "$1" "$_source"; done
+	fi
+	_warned=$dnf_errors
+	patiently "$1" manage dnf makecache
+}
+
+# note_broken_source INDEX SOURCE: once for each source.
+note_broken_source() {
+	case "${noted_sources-} " in *" $2 "*) return ;; esac
+	noted_sources="${noted_sources-} $2"
+	say "$1" note "the package source $2 cannot be read (mesosctl check shows why)"
+}
+
+# with_working_sources INDEX COMMAND…: runs an installation with apt. apt keeps the list of an absent disc or a dead server,
+# and may choose a version that only this source has. The command is then repeated with new, temporary lists, which lack
+# such sources.
+with_working_sources() {
+	_resource=$1
+	shift
+	"$@" && return
+	case $_late:$_out in
+	:*"Failed to fetch cdrom:"*) ;;
+	:*"Failed to fetch"*) [ -n "$_warned" ] || return 1 ;;
+	*) return 1 ;;
+	esac
+
+	_first_out=$_out _lists=/var/lib/apt/mesosctl-lists
+	delete_tree $_lists && mkdir -m 755 $_lists $_lists/partial || return 1
+	working_lists="-o Dir::State::Lists=$_lists -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o Acquire::Languages=none"
+	apt_update "$_resource"
+	"$@"
+	_status=$? working_lists= _out=$_first_out$nl$_out
+	delete_tree $_lists
+	return $_status
+}
+
+# add_packages INDEX MANAGER NAMES SPARED: installs packages, and removes none but those in SPARED.
+add_packages() {
+	if [ "$2" != apt ]; then
+		_sshd=
+		if [ "$2" = dnf ]; then
+			dnf_update "$1" || return
+			! rehearse dnf install "$3" || _sshd=$(openssh_for dnf "$(upgraded)")
+		fi
+		# the protection holds against packages that replace others, too
+		_kept=$(rpm -qa --qf '%{NAME}\n' | awk -v spared=" gpg-pubkey $4 " '!index(spared, " " $1 " ") && !seen[$1]++' | tr '\n' ,)
+		patiently "$1" manage "$2" install --setopt="protected_packages=$_kept" $3 $_sshd
+		return
+	fi
+	with_working_sources "$1" apt_add "$@"
+}
+
+# apt_add INDEX MANAGER NAMES SPARED: one attempt of `add_packages` with apt. Without Pattern-Only, apt takes an unknown
+# name such as python3.1 for a regular expression, and installs all that match.
+apt_add() {
+	_only=--no-remove
+	if [ -n "$4" ]; then
+		_only=
+		for _name in $(removals apt install "$3"); do
+			case " $4 " in *" $_name "*) ;; *) _only=--no-remove ;; esac
+		done
+	fi
+	patiently "$1" manage apt -o APT::Cmd::Pattern-Only=1 install --no-install-recommends $_only $3
+}
+
+# not_added INDEX MANAGER NAMES: fails because packages could not be installed, and says why.
+not_added() {
+	# a reset must not remove what somebody else installs later
+	for _name in $(missing "$2" "$3"); do forget "$1" "package $_name"; done
+	case $_out in
+	*"remove is disabled"* | *"protected packages"* | *"which is protected"*)
+		_gone=$(removals "$2" install "$3")
+		cause=package-removal
+		fail "$1" "cannot install $3: it would remove other packages${_gone:+, }$_gone" "$_out"
+		;;
+	esac
+	fail "$1" "cannot install $3$_late" "$_out$nl$_warned"
+}
+
+# mend INDEX: completes what an interrupted dpkg has left.
+mend() {
+	[ -z "$(ls /var/lib/dpkg/updates 2>/dev/null)" ] || patiently "$1" dpkg --configure -a --force-confdef --force-confold ||
+		fail "$1" "dpkg was interrupted and cannot be mended$_late" "$_out"
+}
+
+# find_companions ARGUMENTS…: those of `packages`. Sets companions, the absent packages of later resources. Their
+# services are notified now, before the change.
+find_companions() {
+	_index=$1 _manager=$2 _own=$3 companions=
+	shift 5
+	while [ $# -gt 1 ]; do
+		find_absent "$_manager" "$1"
+		[ -z "$absent" ] || notify "$_index" "$2"
+		for _name in $absent; do
+			case " $_own $companions " in *" $_name "*) ;; *) companions="${companions:+$companions }$_name" ;; esac
+		done
+		shift 2
+	done
+}
+
+# add_with_companions INDEX MANAGER NAMES SPARED: one transaction for all of them, since each costs seconds whatever it
+# installs. Sets early, the packages that their own resources have yet to report.
+add_with_companions() {
+	[ -n "$companions" ] || return 1
+	say "$1" begin "along with $companions"
+	for _name in $companions; do record "package $_name" || unwritten "$1" $S/manifest; done
+	early="${early-} $companions"
+	add_packages "$1" "$2" "$3 $companions" "$4" && return
+	[ -z "$_late" ] || not_added "$1" "$2" "$3 $companions"
+	for _name in $(missing "$2" "$companions"); do forget "$1" "package $_name"; done
+	return 1
+}
+
+# prepare_installation INDEX MANAGER: gets apt ready. Sets _fresh to 0 if its lists may be outdated.
+prepare_installation() {
+	_fresh=1 _warned=
+	if [ "$2" = apt ]; then
+		mend "$1"
+		if [ -n "${local_source:-}" ]; then
+			: # its lists are there
+		elif [ -e $S/dirty/apt-lists ] || [ -z "$(ls /var/lib/apt/lists/*Packages* 2>/dev/null)" ]; then
+			apt_update "$1"
+			rm -f $S/dirty/apt-lists
+		else
+			_fresh=0
+		fi
+	fi
+}
+
+# add_or_fail INDEX MANAGER NAMES SPARED: `add_packages`, with a second attempt after updating outdated lists.
+add_or_fail() {
+	add_packages "$@" && return
+	[ "$_fresh$_late" = 0 ] || not_added "$@"
+	apt_update "$1"
+	add_packages "$@" || not_added "$@"
+}
+
+# install_packages ARGUMENTS…: those of `packages`. Installs the packages in _need.
+install_packages() {
+	say "$1" begin
+	prepare_installation "$1" "$2"
+	for _name in $_need; do record "package $_name" || unwritten "$1" $S/manifest; done
+	find_companions "$@"
+	add_with_companions "$1" "$2" "$_need" "$4" || add_or_fail "$1" "$2" "$_need" "$4"
+	say "$1" changed "install $_need"
+}
+
+# change_versions INDEX MANAGER NAMES: NAMES are packages with a version, as the manager wants them.
+change_versions() {
+	_also=$(besides "$2" "$3") || _also=
+	[ -z "$_also" ] || fail "$1" "cannot install $3: other packages would change, too: $_also" "$_told"
+	case $2 in
+	apt) patiently "$1" manage apt install --no-install-recommends --no-remove --allow-downgrades $3 ;;
+	*) add_packages "$1" "$2" "$3" "" ;;
+	esac
+}
+
+# install_versions INDEX MANAGER: installs the versions in _need.
+install_versions() {
+	say "$1" begin
+	_need=${_need# } _warned=
+	[ "$2" != apt ] || mend "$1"
+	change_versions "$1" "$2" "$_need" || {
+		# the package lists may be older than the version
+		[ "$2" != apt ] || apt_update "$1"
+		change_versions "$1" "$2" "$_need"
+	} || fail "$1" "cannot install $_need$_late" "$_out$nl$_warned"
+	say "$1" changed "$_why"
+}
+
+# forget_lines INDEX LINES
+forget_lines() {
+	while read -r _note; do forget "$1" "$_note"; done <<-END
+		$2
+	END
+}
+
+# remove_packages INDEX MANAGER: removes the packages in _gone. _names has them without versions.
+remove_packages() {
+	say "$1" begin
+	_notes=
+	for _name in $_gone; do _notes="$_notes$(notes_on "$2" "$_name")$nl"; done
+	patiently "$1" manage "$2" remove $_names || fail "$1" "cannot remove$_gone$_late" "$_out"
+	forget_lines "$1" "$_notes"
+	say "$1" changed "remove$_gone"
+}
+
+# --- For ../site_packages.sh ---
+
+# mark_site_packages INDEX MANAGER: protects the unmarked packages. The package manager must know too, because it removes
+# a package that came as a dependency once nothing needs it.
+mark_site_packages() {
+	[ -n "$unmarked" ] || return 0
+	case $2 in
+	apt) patiently "$1" apt-mark manual $unmarked ;;
+	dnf)
+		case $(readlink -f "$(command -v dnf)") in *dnf5) _reason=user ;; *) _reason=install ;; esac
+		patiently "$1" manage dnf -C mark $_reason $unmarked
+		;;
+	esac || fail "$1" "cannot mark$unmarked as manually installed$_late" "$_out"
+	for _name in $unmarked; do record "site-package $_name" || unwritten "$1" $S/manifest; done
+}
+
+# install_site_packages INDEX MANAGER NAMES: acts on the result of `inspect_site_packages`.
+install_site_packages() {
+	say "$1" begin
+	if [ -n "$lacking" ]; then
+		prepare_installation "$1" "$2"
+		add_or_fail "$1" "$2" "$lacking" ""
+		inspect_site_packages "$2" "$3"
+		# yum, and dnf with strict=0, skip an unknown name and succeed.
+		[ -z "$lacking" ] || fail "$1" "$2 has not installed $lacking; check the name" "$_out"
+	fi
+	mark_site_packages "$1" "$2"
+	say "$1" changed "$site_change"
+}
+
+# --- For ../updates.sh ---
+
+# install_updates INDEX MANAGER HELD
+install_updates() {
+	if [ "$2" = apt ]; then _verb="upgrade --with-new-pkgs"; else _verb="update $readable_only"; fi
+	patiently "$1" manage "$2" $_verb $(holding "$2" "$3") || fail "$1" "cannot install the updates$_late" "$_out"
+	say "$1" changed "$_updates"
+}
+
+# prepare_updates INDEX MANAGER: reads the package sources again.
+prepare_updates() {
+	say "$1" begin
+	# a source that cannot be read was refused or accepted with the plan
+	if [ "$2" = apt ]; then
+		mend "$1" && patiently "$1" manage apt update
+	else
+		refresh_metadata "$2"
+		[ -z "$_unread" ] || say "$1" note "a package source was left out: $_unread"
+	fi
+}
