@@ -15,6 +15,8 @@ import pytest
 from mesosctl.cli import main
 from mesosctl.cli.output.job_runs import write_output
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps import job_output, waiting
+from mesosctl.operations.apps import job_stop
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.helpers.runtime.app_server import serving
@@ -48,6 +50,8 @@ def cli(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
     # Only the main thread may set the handlers of signals.
     monkeypatch.setattr("signal.signal", lambda *_: None)
+    for module in (job_output, job_stop, waiting):
+        monkeypatch.setattr(module, "POLL_SECONDS", 0.05)
 
     async def type_line(api: Api, line: str, *, login: str = "admin", ends_as: TaskState | None = None) -> Result:
         monkeypatch.setenv("MESOSCTL_PASSWORD", f"{login}-password")

@@ -14,6 +14,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Packages, Service
 from mesosctl.verify.managed_files import FileComparison, compare_managed_files
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.snapshots import set_up_once
 
 INVENTORY = """\
 name: demo
@@ -39,9 +40,8 @@ def hosts(cli, monkeypatch):
 
 
 @pytest.fixture
-def installed(cli, hosts):
-    cli("bootstrap --yes")
-    hosts.written.clear()
+def installed(cli, hosts, tmp_path):
+    set_up_once(__name__, tmp_path, hosts, lambda: cli("bootstrap --yes"))
     return hosts
 
 

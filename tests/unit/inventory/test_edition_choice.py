@@ -11,6 +11,7 @@ from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model.record import format_record, parse_record
 from mesosctl.tasks.record import edition
+from tests.helpers.toolkit.snapshots import set_up_once
 from tests.helpers.toolkit.team import CONF, Team, inventory
 
 OPEN = f"{inventory(servers=('s1',))}secure: false\n"
@@ -38,8 +39,9 @@ def edition_of(team):
 
 
 def set_up_with(team, number):
+    """Run the first bootstrap, with this edition."""
     team.anna.check_out(f"{OPEN}defaults: {number}\n")
-    team.anna.run("bootstrap -y")
+    set_up_once(f"edition {number}", team.anna.inventory.parent, team.hosts, lambda: team.anna.run("bootstrap -y"))
 
 
 def test_a_new_cluster_gets_the_latest_edition_and_a_dry_run_writes_nothing(team):
@@ -65,7 +67,8 @@ def test_a_checkout_without_the_line_keeps_the_clusters_edition(team, number):
 def test_a_machine_that_remembers_another_edition_follows_the_servers(team):
     set_up_with(team, 1)
     team.ben.run("plan")
-    set_up_with(team, 3)
+    team.anna.check_out(f"{OPEN}defaults: 3\n")
+    team.anna.run("bootstrap -y")
     team.ben.run("plan")
 
     team.anna.check_out(f"{OPEN}defaults: 1\n")

@@ -103,7 +103,7 @@ def edited(text, old, new=None, *, keep=False):
 )
 def test_an_edited_list_keeps_its_form_and_comments(before, without, replaced, joined, end):
     def inventory(agents):
-        return f"\ufeffmasters: [m]  # é\nslaves:{agents}\nselinux: disabled\n".replace("\n", end)
+        return f"\ufeffmasters: [m]  # é\nslaves:{agents}\nsecure: false\n".replace("\n", end)
 
     assert edited(inventory(before), "a") == inventory(without)
     assert edited(inventory(before), "a", "x") == inventory(replaced)
@@ -250,7 +250,7 @@ def test_a_mistaken_entry_is_explained(entries, message):
     ],
 )
 def test_a_host_is_taken_out_of_a_range(before, host, after):
-    text, without = (f"masters: [m]\nslaves:{hosts}\n" for hosts in (before, after))
+    text, without = (f"secure: false\nmasters: [m]\nslaves:{hosts}\n" for hosts in (before, after))
     assert edited(text, host) == without
     assert set(agents(edited(text, host, "x"))) == {"x", *agents(without)}
     assert set(agents(edited(text, host, "x", keep=True))) == {"x", *agents(text)}

@@ -6,6 +6,7 @@ import dataclasses
 import re
 import sys
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -183,17 +184,21 @@ def test_the_schema_describes_every_key_and_no_other() -> None:
     look(schema["properties"]["hosts"]["additionalProperties"], HOST)
 
 
+@cache
+def get_validators(name: str) -> dict[str, jsonschema.Draft202012Validator]:
+    """Return a validator for each key of a section."""
+    return {key: jsonschema.Draft202012Validator(schema) for key, schema in ALL[name].schema()["properties"].items()}
+
+
 @pytest.mark.parametrize("value", ["x", "-1", "0", "1.5", "99999999", "true", "[a]", "{a: b}", "/srv", "a b"])
 @pytest.mark.parametrize("name", sorted(ALL))
 def test_the_loader_rejects_what_the_schema_rejects(name: str, value: str) -> None:
     """The schema may be laxer than the reader, stricter only where YAML takes a text for a number or a truth value."""
     section = ALL[name]
     data = yaml.safe_load(value)
-    properties = section.schema()["properties"]
     for key in section.keys.values():
-        schema = properties[key.name]
         forms = (data, value) if isinstance(data, (bool, int, float)) else (data,)
-        if any(jsonschema.Draft202012Validator(schema).is_valid(form) for form in forms):
+        if any(get_validators(name)[key.name].is_valid(form) for form in forms):
             continue
         reader = SettingsReader(Path())
         node = parse_yaml(f"{key.name}: {value}\n", reader.report_invalid_yaml)
