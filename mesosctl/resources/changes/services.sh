@@ -29,15 +29,21 @@ name_exits() { late="the service keeps exiting" cause=keeps-ending; }
 # may_listen PORT: fails only if it is clear that nothing listens there. 0 stands for an unknown port.
 may_listen() { [ "$1" = 0 ] || [ -n "$(ss -Hltn "sport = :$1" 2>/dev/null || echo unknown)" ]; }
 
-# gets_ready COMMAND PORT: whether it succeeds within two seconds. Its processes take time from the starting service, so
-# it runs only once while the port is closed. That once is for a service whose own files name another port.
+# gets_ready COMMAND PORT WAITED: whether the command succeeds within two seconds. Its processes take CPU time from the
+# starting service, so it runs only when the port is open, and less often as the seconds in WAITED grow.
 gets_ready() {
-	for _try in 1 2 3 4 5 6 7 last; do
-		sleep 0.25
-		[ $_try = last ] || may_listen "$2" || continue
-		! is_ready "$1" || return 0
+	case $3 in
+	[01]) _pauses="0.25 0.25 0.25 0.25 0.5 0.5" ;;
+	[23]) _pauses="0.5 0.5 0.5 0.5" ;;
+	*) _pauses="1 1" ;;
+	esac
+	for _pause in $_pauses; do
+		sleep "$_pause"
+		if may_listen "$2" && is_ready "$1"; then return 0; fi
 	done
-	return 1
+
+	# A port that stays closed may not be the one in the service's own files.
+	[ "$3" -ge 10 ] && ! may_listen "$2" && is_ready "$1"
 }
 
 # wait_ready SECONDS COMMAND MANAGER NAME NEEDS PORT: asks until the service is ready, or its time is up. Gives up early if
@@ -51,7 +57,8 @@ wait_ready() {
 	_end=$((_began + $1))
 	_before=$(restarts "$3" "$4")
 	_absent_since=
-	until gets_ready "$2" "$6"; do
+	_now=$_began
+	until gets_ready "$2" "$6" $((_now - _began)); do
 		_now=$(date +%s)
 		_missing=
 		# Most services are ready within ten seconds, and hundreds of them need not ask their servers meanwhile.

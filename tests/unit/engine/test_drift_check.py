@@ -85,7 +85,7 @@ class Hosts:
             self.programs[host.name].append("write" if " w=1\n" in program else dry_run)
             for path, place in places.items():
                 program = program.replace(path, f"{root}{place}")
-            program = program.replace("sleep 0.25", "sleep 0.01")  # nothing on these hosts changes by waiting
+            program = program.replace('sleep "$_pause"', "sleep 0.01")  # nothing on these hosts changes by waiting
             for line in subprocess.run(["sh"], input=program, capture_output=True, text=True).stdout.splitlines():
                 on_line(line)
 

@@ -1,6 +1,7 @@
-"""How long a host waits for a service that needs another one. The clock is simulated."""
+"""How long a host waits for a service, and how often it asks. The clock is simulated."""
 
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -36,3 +37,30 @@ def test_only_a_lasting_absence_ends_the_wait_early(needs, ready_at, outcome):
         if wait_ready 300 false systemd agent "$2" 0; then echo "$time ready"; else echo "$time $cause: $late"; fi
     """
     assert subprocess.check_output(["sh", "-c", script, "sh", RESOURCES, needs], text=True).strip() == outcome
+
+
+def count_probes(*, listens_at: int, ready_at: int) -> Counter[str]:
+    """Wait for a service, and count the looks at its port, the probes, and the quarters of a second that pass."""
+    script = f"""
+        . "$1/changes/services.sh"
+        quarters=0
+        sleep() {{
+            case $1 in 0.25) set -- x ;; 0.5) set -- x x ;; 1) set -- x x x x ;; *) exit 1 ;; esac
+            for _; do echo quarter; quarters=$((quarters + 1)); done
+        }}
+        date() {{ echo $((quarters / 4)); }}
+        speak() {{ :; }}
+        restarts() {{ echo 0; }}
+        may_listen() {{ echo look; [ "$(date)" -ge {listens_at} ]; }}
+        is_ready() {{ echo probe; [ "$(date)" -ge {ready_at} ]; }}
+        wait_ready 300 probe systemd agent "" 5051
+    """
+    return Counter(subprocess.check_output(["sh", "-c", script, "sh", RESOURCES], text=True).split())
+
+
+def test_a_slow_start_is_probed_rarely():
+    assert count_probes(listens_at=8, ready_at=10) == {"look": 16, "probe": 4, "quarter": 40}
+
+
+def test_a_service_at_another_port_is_still_found_ready():
+    assert count_probes(listens_at=999, ready_at=1)["quarter"] == 48
