@@ -51,6 +51,7 @@ class MarathonFiles:
     def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
         if self._on_agent:
             return self._on_agent.read_page(name, position, length, period)
+
         try:
             page = self._read(name, position=position, length=length, **(period._asdict() if period else {})).page
         except MarathonError as refusal:
@@ -62,6 +63,8 @@ class MarathonFiles:
             except MesosctlError:
                 raise refusal from None
             self._on_agent = files
+
+        # The first answer settles which server is asked from now on.
         self._open_on_agent = None
         return page
 

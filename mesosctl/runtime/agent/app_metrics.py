@@ -95,7 +95,9 @@ class AppMetrics:
         if has_started and (app := app_of(executor)) and (pid := await self._find_process(executor)):
             meter = None
             with suppress(OSError):
-                meter = GroupMeter(pid, executor.container_id) if pid == executor.pid else GroupMeter.for_docker(pid)
+                meter = (
+                    GroupMeter(pid, executor.container_id) if pid == executor.pid else GroupMeter.find_in_docker(pid)
+                )
             self._instances[executor.container_id] = _Instance(app, executor, meter)
 
 

@@ -12,7 +12,7 @@ import stat
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, suppress
-from itertools import islice
+from itertools import islice, product
 from pathlib import Path
 
 from mesosctl.runtime.agent.log_rotation import Limit, Rotation, rotate
@@ -71,19 +71,21 @@ class LogKeeper:
         """Index the logs that have changed, and rotate those of the `active` sandboxes if they are too large."""
         began_at = time.time_ns() // 1000
         seen = {}
-        for sandbox in (*active, *ended):
-            for stream in STREAMS:
-                path = f"{sandbox}/{stream}"
-                try:
-                    status = os.lstat(path)
-                except OSError:
-                    continue
-                seen[path] = status.st_size, status.st_mtime_ns
-                if status.st_size and seen[path] != self._seen.get(path) and stat.S_ISREG(status.st_mode):
-                    limit = self._limits.get(stream)
-                    is_due = limit is not None and status.st_size >= limit.size and sandbox in active
-                    with skip_on_failure(log, f"index or rotate {path}"):
-                        self._update(path, limit if is_due else None)
+
+        for sandbox, stream in product((*active, *ended), STREAMS):
+            path = f"{sandbox}/{stream}"
+            try:
+                status = os.lstat(path)
+            except OSError:
+                continue
+
+            seen[path] = status.st_size, status.st_mtime_ns
+            if status.st_size and seen[path] != self._seen.get(path) and stat.S_ISREG(status.st_mode):
+                limit = self._limits.get(stream)
+                is_due = limit is not None and status.st_size >= limit.size and sandbox in active
+                with skip_on_failure(log, f"index or rotate {path}"):
+                    self._update(path, limit if is_due else None)
+
         self._seen, self._checked_at = seen, began_at
 
     def read_page(self, path: str, position: int, length: int, period: Period | None) -> LogPage:

@@ -90,7 +90,7 @@ class GroupMeter:
         self.read_memory()
 
     @classmethod
-    def for_docker(cls, pid: int) -> GroupMeter:
+    def find_in_docker(cls, pid: int) -> GroupMeter:
         """Return the meter of the innermost Docker container around a process."""
         if not (ids := re.findall("[0-9a-f]{64}", Path(f"/proc/{pid}/cgroup").read_text())):
             raise FileNotFoundError(f"Process {pid} is in no control group of Docker")

@@ -95,7 +95,7 @@ def test_each_kill_of_a_child_process_counts_once(tmp_path, monkeypatch, files, 
     for name, content in files.items():
         (tmp_path / name).write_text(content)
     monkeypatch.setattr(control_groups, "find_container_group", lambda *arguments: tmp_path)
-    monkeypatch.setattr(control_groups.GroupMeter, "for_docker", lambda pid: control_groups.GroupMeter(pid, "c"))
+    monkeypatch.setattr(control_groups.GroupMeter, "find_in_docker", lambda pid: control_groups.GroupMeter(pid, "c"))
     agent = ScrapedAgent()
     agent.start("web.1")
     for kills in (0, 1, 1, 3):
