@@ -1,4 +1,4 @@
-"""Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`."""
+"""Defines `mesosctl app update`, `scale`, `restart` and `kill`, which change existing apps or pods, and `app wait`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.instances import AwaitApps, KillInstance, KillPlan
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
-from mesosctl.operations.apps.restart import RestartApp, RestartPlan
+from mesosctl.operations.apps.restart import RestartApps
 from mesosctl.operations.apps.tracking import WaitOptions
 from mesosctl.operations.apps.update import ScaleApp, UpdateApp, UpdatePlan
 from mesosctl.support.text import plural
@@ -78,13 +78,13 @@ class ScaleView(AppsView[AppsPlan]):
 
 @click.command(short_help="Replace all instances of an app with new ones.")
 @with_output_document("app restart")
-@id_argument
+@click.argument("id", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
 @rollback_option
 @force_option
 @release_options
 @ignored_yes_option
 def restart(
-    id: str,
+    id: tuple[str, ...],
     rollback: bool,
     force: bool,
     dry_run: bool,
@@ -100,21 +100,25 @@ def restart(
     The command watches the new instances as `app apply` does. If they fail, the old instances that are still running
     are kept, and any secret that was changed gets its previous value back.
 
+    Several apps are restarted one after another, in the given order, and each has its own --timeout. If one fails, the
+    later ones are left alone. With --no-wait, they all restart at once.
+
     \b
-    Example:
+    Examples:
       mesosctl app restart web
+      mesosctl app restart api web worker
     """
-    operation = RestartApp(name=id, options=options, rolls_back=rollback, force=force)
+    operation = RestartApps(names=id, options=options, rolls_back=rollback, force=force)
     return perform_on_marathon(operation, RestartView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
-class RestartView(AppsView[RestartPlan]):
-    def show_change(self, plan: RestartPlan, change: SpecChange, *, dry_run: bool) -> bool:
+class RestartView(AppsView[AppsPlan]):
+    def show_change(self, plan: AppsPlan, change: SpecChange, *, dry_run: bool) -> bool:
         if dry_run:
             echo(f"{change.id}: {plural(change.instances_before, 'instance')} would be replaced", escape=True)
         return False
 
-    def build_app_fields(self, plan: RestartPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: AppsPlan, change: SpecChange) -> Fields:
         return {"instances": change.instances_before}
 
 

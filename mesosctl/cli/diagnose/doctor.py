@@ -166,7 +166,8 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
     yield click.style("Tasks that still have an old proxy or login:", fg="yellow")
     for app, group in groupby(tasks, key=lambda task: task.app):
         yield f"  {app}: {list_some([f'{task.task} on {task.host}' for task in group], 'tasks')}"
-    yield f"  → restart the apps that use the proxy, as in: mesosctl app restart {tasks[0].app}"
+    apps = " ".join(dict.fromkeys(task.app for task in tasks))
+    yield f"  → restart them, or only those that use the proxy: mesosctl app restart {apps}"
 
 
 def _describe_client_probes(probes: ClientProbeResults) -> Iterator[str]:

@@ -40,12 +40,12 @@ class _SecretView(MarathonView[P, Never, R]):
         self._connection = connection
         self._name = name
 
-    def _show_restart_commands(self, secret: SecretStatus) -> None:
-        """Print a restart command for each app whose tasks still run with an older value (`secret.outdated`)."""
+    def _show_restart_command(self, secret: SecretStatus) -> None:
+        """Print the command that restarts the apps whose tasks still run with an older value (`secret.outdated`)."""
         if secret.outdated:
             echo("Running tasks will keep the old value until you restart them:")
-        for id in secret.outdated:
-            echo(f"  {self._connection.format_command(f'restart {id}')}", escape=True)
+            command = self._connection.format_command(f"restart {' '.join(secret.outdated)}")
+            echo(f"  {command}", escape=True)
 
     def _build_common_fields(self, secret: SecretStatus | None) -> dict[str, object]:
         return {"cluster": self._connection.name, "name": self._name, "used_by": list(secret.used_by) if secret else []}
@@ -61,7 +61,7 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
     def show_outcome(self, plan: SetSecretPlan, outcome: StoredSecret) -> None:
         if not self._quiet:
             echo(_SET_MESSAGES[outcome.change].format(self._name), escape=True)
-        self._show_restart_commands(outcome.secret)
+        self._show_restart_command(outcome.secret)
 
     def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:
         if outcome:
@@ -90,7 +90,7 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
 
     def show_outcome(self, plan: SecretRollbackPlan, outcome: SecretStatus) -> None:
         echo(f"Rolled back the secret {self._name} to its previous value.", escape=True)
-        self._show_restart_commands(outcome)
+        self._show_restart_command(outcome)
 
     def document(self, plan: SecretRollbackPlan | None, outcome: SecretStatus | None) -> Fields:
         if not plan:

@@ -248,12 +248,12 @@ def connect_and_find_outdated_apps(cluster: Cluster, agents: Iterable[AgentProxy
 def format_restart_advice(apps: Sequence[str]) -> str:
     """Return the message that asks the operator to restart these outdated apps."""
     without_room = "\n    If no second instance fits, as with a fixed port on one agent, scale the app to 0 and back."
+    restart = f"mesosctl app restart {' '.join(apps)}"
     if len(apps) == 1:
-        restart = f"mesosctl app restart {apps[0]}"
         return f"{apps[0]} still runs with the previous proxy settings\n  → {restart}{without_room}"
     return (
         f"{plural(len(apps), 'app')} still run with the previous proxy settings: {', '.join(apps)}\n"
-        f"  → restart those that use the proxy: mesosctl app restart ID{without_room}"
+        f"  → restart them, or only those that use the proxy: {restart}{without_room}"
     )
 
 

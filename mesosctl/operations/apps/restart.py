@@ -1,4 +1,4 @@
-"""Implements `mesosctl app restart`, which replaces the instances of an app or pod without changing its definition.
+"""Implements `mesosctl app restart`, which replaces the instances of apps and pods, and keeps their definitions.
 
 The new instances get the current values of the app's secrets. If the new instances do not work, the restart is rolled
 back. A changed secret may be the cause, so such a secret gets its previous value back (see `secret_undo.py`).
@@ -6,7 +6,7 @@ back. A changed secret may be the cause, so such a secret gets its previous valu
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -24,7 +24,9 @@ from mesosctl.operations.apps.earlier_builds import return_to_build
 from mesosctl.operations.apps.events import (
     Advice,
     AppEvent,
+    AppReport,
     AppsOutcome,
+    DeploymentSent,
     EmitAppEvent,
     Reached,
     RollbackBegan,
@@ -42,77 +44,95 @@ from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback, Sec
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.diagnosis import SymptomKind
 from mesosctl.shared.marathon_model.answers.verdict import Change
-from mesosctl.support.frozen import frozen
-
-
-@frozen(kw_only=True)
-class RestartPlan(AppsPlan):
-    """The plan of a restart, with the details that are needed to detect a failure and to roll back."""
-
-    secret_undo: SecretUndo = SecretUndo()
-    """The secrets that have changed since the running instances started."""
-    apps_with_unserved_urls: tuple[str, ...] = ()
-    """A tuple with the app's id if one of its URLs was not served even before the restart, and otherwise empty.
-
-    For such an app, an unserved URL does not count as a failure of the restart.
-    """
 
 
 @dataclass(frozen=True, kw_only=True)
-class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
-    """The operation that restarts the app or pod `name`, and waits until the new instances work.
+class RestartApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
+    """The operation that restarts the apps and pods `names` in that order, each after the previous one works.
 
-    A failed restart is rolled back if `rolls_back` is true.
+    A failed restart is rolled back if `rolls_back` is true, and the later apps are left alone.
     """
 
-    name: str
+    names: Sequence[str]
     options: WaitOptions
     rolls_back: bool = True
     force: bool = False
 
-    def plan(self, connection: ClusterConnection) -> RestartPlan:
-        """Find the app or pod and its changed secrets, and return the plan.
+    def plan(self, connection: ClusterConnection) -> AppsPlan:
+        """Find the apps and pods, and return the plan with the result of Marathon's dry run of all restarts."""
+        targets = [find_app_or_pod(connection, name) for name in self.names]
+        definitions = {target.id: target.spec for target in targets}
+        changes = tuple(SpecChange(id=id, kind=ChangeKind.RESTART, before=spec) for id, spec in definitions.items())
 
-        The plan includes the "verdict", which is the result of Marathon's dry run of the restart.
-        """
-        marathon, target = connection.marathon, find_app_or_pod(connection, self.name)
-        plan = RestartPlan(
-            changes=(SpecChange(id=target.id, kind=ChangeKind.RESTART, before=target.spec),),
-            secret_undo=SecretUndo.plan(marathon, [target.id] if target.spec.get("secrets") else []),
-            apps_with_unserved_urls=(target.id,) if has_unservable_labels(specs.state_of(marathon, target)) else (),
-        )
-
-        if target.kind == "pod":
+        request = Change(
+            restarts=tuple(id for id, spec in definitions.items() if not specs.is_pod(spec)),
             # A pod is restarted by storing its definition with a changed label.
-            request = Change(pods=(specs.stamp_pod_for_restart(target.spec),), force=self.force)
-        else:
-            request = Change(restarts=(target.id,), force=self.force)
-        return add_verdict(plan, connection, request, command="app restart")
-
-    def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
-        """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise."""
-        (change,) = plan.changes
-        tracker = DeploymentTracker(
-            connection, emit, self.options, apps_with_unserved_urls=plan.apps_with_unserved_urls
+            pods=tuple(specs.stamp_pod_for_restart(spec) for spec in definitions.values() if specs.is_pod(spec)),
+            force=self.force,
         )
-        tracker.ports.before.record([change.id])
-        check = tracker.make_check(change.before, rolls_back=self.rolls_back)
-        deployment = specs.restart(connection.marathon, change.before, force=self.force, check=check)
-        has_instances = specs.instances_of(change.before) > 0
+        return add_verdict(AppsPlan(changes=changes), connection, request, command="app restart")
+
+    def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Restart one app or pod after another. After a failure or Ctrl-C, say which of them are left."""
+        ids = [change.id for change in plan.changes]
+        if len(ids) == 1:
+            return self._restart(ids[0], connection, emit)
+        left = list(ids)
+
+        def track_progress(event: AppEvent) -> None:
+            if isinstance(event, DeploymentSent):
+                left.remove(event.ids[0])
+            emit(event)
+
+        reports: list[AppReport] = []
+        try:
+            for id in ids:
+                reports += self._restart(id, connection, track_progress)
+        except KeyboardInterrupt:
+            for line in _describe_remaining_apps(connection, left):
+                emit(Advice(text=line))
+            raise
+        except MesosctlError as error:
+            # A refusal becomes a failure too, because its exit code would claim that nothing has changed.
+            lines = [error.fix, *_describe_remaining_apps(connection, left)]
+            raise MesosctlError(error.what, where=error.where, fix="\n  ".join(filter(None, lines)) or None) from None
+        return tuple(reports)
+
+    def _restart(self, id: str, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Restart one app or pod, and wait until its new instances work. If they fail, roll back and raise."""
+        # The plan may be out of date: somebody may have edited the app, or an earlier one may now use a new secret.
+        marathon, target = connection.marathon, find_app_or_pod(connection, id)
+        secret_undo = SecretUndo.plan(marathon, [id] if target.spec.get("secrets") else [])
+        # A URL that was not served before the restart does not count as its failure.
+        unserved = [id] if has_unservable_labels(specs.state_of(marathon, target)) else []
+
+        tracker = DeploymentTracker(connection, emit, self.options, apps_with_unserved_urls=unserved)
+        tracker.ports.before.record([id])
+        check = tracker.make_check(target.spec, rolls_back=self.rolls_back)
+        deployment = specs.restart(marathon, target.spec, force=self.force, check=check)
+        has_instances = specs.instances_of(target.spec) > 0
 
         try:
-            title = f"restart {change.id}"
-            tracker.follow_release(change.before, deployment, title, Reached.RESTARTED, starts_new_code=has_instances)
+            title = f"restart {id}"
+            tracker.follow_release(target.spec, deployment, title, Reached.RESTARTED, starts_new_code=has_instances)
         except DeploymentError as error:
             # If another deployment has replaced ours, a rollback would undo someone else's change.
             if isinstance(error, DeploymentReplaced) or not self.rolls_back:
                 raise
-            raise _roll_back_restart(plan, tracker, deployment, error) from None
+            change = SpecChange(id=id, kind=ChangeKind.RESTART, before=target.spec)
+            raise _roll_back_restart(change, secret_undo, tracker, deployment, error) from None
         return tracker.conclude()
 
 
+def _describe_remaining_apps(connection: ClusterConnection, ids: Sequence[str]) -> Iterator[str]:
+    """Yield a line with the command that restarts these apps, if any are left."""
+    if ids:
+        command = connection.format_command(f"restart {' '.join(ids)}")
+        yield f"not restarted yet: {', '.join(ids)}; to continue, run: {command}"
+
+
 def _roll_back_restart(
-    plan: RestartPlan, tracker: DeploymentTracker, restart: Deployment, cause: DeploymentError
+    change: SpecChange, secret_undo: SecretUndo, tracker: DeploymentTracker, restart: Deployment, cause: DeploymentError
 ) -> MesosctlError:
     """Undo a failed restart as far as possible, and return the error with which the command should exit.
 
@@ -120,13 +140,13 @@ def _roll_back_restart(
     run, no program has seen the new values, so they cannot be the cause. Next, the instances are rolled back, unless
     Marathon has done so. The returned error reports both `cause` and the result of the rollback.
     """
-    (change,), connection = plan.changes, tracker.connection
+    connection = tracker.connection
     secrets: tuple[SecretRollback, ...] = ()
     try:
         if _has_new_instance_run(tracker.before_rollback.get(change.id), cause):
-            secrets = retry_while_unavailable(lambda: plan.secret_undo.apply(connection.marathon))
+            secrets = retry_while_unavailable(lambda: secret_undo.apply(connection.marathon))
         else:
-            secrets = plan.secret_undo.report_as_kept()
+            secrets = secret_undo.report_as_kept()
 
         rollback = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if rollback else {}, secrets=secrets))

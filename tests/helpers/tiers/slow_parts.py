@@ -15,6 +15,7 @@ FEATURES = {
         "cluster/test_shop",
         "integration/test_cli_apply",
         "integration/test_cli_exec",
+        "integration/test_cli_restart",
         "integration/test_dev_docker",
         "integration/test_drain",
         "integration/test_first_mistakes",
