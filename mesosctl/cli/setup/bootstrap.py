@@ -72,8 +72,8 @@ def bootstrap(
     A new version of the bundled runtime or of a tarball is tried on one host of each role first (the canary), and
     `mesosctl rollback` can undo the change. For packages, only `mesosctl upgrade` offers that.
 
-    With --yes, the command asks nothing, refuses unknown host keys and skips the preflight checks. Run `mesosctl check`
-    yourself in that case. For hosts without internet access, pass a file from `mesosctl bundle create` to --bundle.
+    With --yes, the command asks nothing and refuses unknown host keys, and a failed preflight check causes only a
+    warning. For hosts without internet access, pass a file from `mesosctl bundle create` to --bundle.
 
     \b
     Examples:
@@ -93,7 +93,7 @@ def bootstrap(
     operation = Bootstrap(
         "plan" if dry_run else "bootstrap",
         use_canary=not no_canary,
-        preflight=is_interactive,
+        preflight=None if dry_run else ("warn" if yes else "refuse"),
         offers_renaming=is_interactive and is_renaming_intended(session.cluster),
     )
     view = BootstrapView(session, yes=yes, diff=diff)

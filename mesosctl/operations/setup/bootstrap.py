@@ -11,6 +11,7 @@ Read on in `operations/runner.py`, `inventory/resolve.py`, `operations/workflow.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from typing import Literal
 
 from mesosctl.facts import Facts
 from mesosctl.inspection.status import disasters
@@ -79,8 +80,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     action: str = "bootstrap"
     use_canary: bool = True
     """Whether a new version of Mesos or ZooKeeper is first tried on a "canary" host, before the others get it."""
-    preflight: bool = False
-    """Whether new hosts must first pass the checks of `mesosctl check`. `--yes` turns this off."""
+    preflight: Literal["refuse", "warn"] | None = None
+    """What happens if a new host fails a check of `mesosctl check`. With None, the checks do not run."""
     offers_renaming: bool = False
     """Whether the question also asks for consent to a new name, for which a script needs `--accept cluster-name`."""
     may_shrink = True
@@ -112,7 +113,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         """
         require_intact_data(context)
 
-        if self.preflight:
+        if self.preflight == "refuse":
             from mesosctl.operations.setup.preflight import check_new_hosts  # slow to import
 
             check_new_hosts(context)
@@ -125,6 +126,9 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Return the plan with its dry run, and with the update of the port filters that `--limit` leaves out."""
+        if self.preflight == "warn":
+            _warn_of_failed_checks(context)
+
         update = port_filters.plan_update(context)
         plan = self._preview_selected_hosts(replace(plan, filter_update=update), context)
         if update and plan.report and not plan.report.interrupted:
@@ -255,17 +259,29 @@ def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
 # Warnings
 
 
+def _warn_of_failed_checks(context: ClusterReader) -> None:
+    """Print the failed preflight checks of the new hosts on which this run installs the cluster's software."""
+    new_hosts = _list_new_hosts(context)
+    if new_hosts and _installs_software(context):
+        from mesosctl.operations.setup.preflight import warn_of_unfit_hosts  # slow to import
+
+        warn_of_unfit_hosts(context, new_hosts)
+
+
+def _list_new_hosts(context: ClusterReader) -> list[Host]:
+    """Return the selected hosts that have answered, and that have a role but no service yet."""
+    facts = context.facts
+    return [host for host in context.limit.hosts if host.roles and host.name in facts and facts[host.name].is_new_host]
+
+
 def describe_exposure(context: ClusterReader) -> str:
     """Return the warning for new hosts that are set up without passwords, or "" if there are none."""
-    facts = context.facts
-    selected = [host.name for host in context.limit.hosts if host.roles and host.name in facts]
-
-    if not any(facts[name].is_new_host for name in selected):
+    if not _list_new_hosts(context):
         return ""
 
     # Accepting `mesos-foreign` lets mesosctl take over a Mesos that was installed by hand. Such a cluster is not new.
     is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
-    is_new = not is_taken_over and all(host_facts.is_new_host for host_facts in facts.values())
+    is_new = not is_taken_over and all(facts.is_new_host for facts in context.facts.values())
     return open_cluster.build_warning(context.cluster, is_new=is_new)
 
 

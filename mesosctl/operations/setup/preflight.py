@@ -1,13 +1,12 @@
 """Runs the preflight checks, which test whether hosts are fit to be set up. The checks change nothing.
 
-`mesosctl check` runs the checks on the selected hosts. An interactive `mesosctl bootstrap` runs them before it sets up
-new hosts. The checks themselves are in `inspection/check`. Each result is a `Problem`. `refuse` raises RefusedError for
-a problem, unless the operator has passed its id to `--accept`.
+`mesosctl check` runs the checks on the selected hosts. `mesosctl bootstrap` runs them before it sets up new hosts. A
+failed check then stops the command, or causes a warning with `--yes`. The checks themselves are in `inspection/check`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -19,6 +18,7 @@ from mesosctl.inspection.check.deep_survey import gather_deeply
 from mesosctl.inspection.check.edition_advice import fold_into_edition_advice
 from mesosctl.inspection.package_sources import add_source_facts
 from mesosctl.inspection.proxy import proxy_trial
+from mesosctl.model import Host
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.parts import package_removals
@@ -103,20 +103,13 @@ def check_new_hosts(context: ClusterReader) -> None:
         return
 
     _try_proxy_from_one_host(context)
-    relevant: list[Problem] = []
-    for problem in check_hosts(context, with_proxy=False).results:
-        concerns_only_new_hosts = all(name in new_hosts for name in problem.hosts)
-        if concerns_only_new_hosts and get_check_id(problem) not in IGNORED_BY_BOOTSTRAP:
-            relevant.append(problem)
+    results = _check_for_bootstrap(context, new_hosts)
 
-    results = merge_problems(relevant)
-    results.sort(key=lambda result: CHECKS.index(result.id))
     # Without any host's facts, the warnings would rest on guesses about the cluster's edition and addresses.
     warnings = [result for result in results if result.severity is Severity.WARNING] if context.facts else []
     for warning in fold_into_edition_advice(warnings, context.cluster, context.facts):
         if warning.id not in NOT_PRINTED_BY_BOOTSTRAP:
-            advice = f"\n  → {warning.fix}" if warning.fix else ""
-            context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
+            _print_warning(context, warning)
 
     # If mesosctl could not log in to any host, `--accept` would not help.
     can_continue = bool(context.facts)
@@ -124,6 +117,41 @@ def check_new_hosts(context: ClusterReader) -> None:
     refuse(errors, context.accepted)
     verdict = "failed, and were accepted" if errors else "passed"
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
+
+
+def warn_of_unfit_hosts(context: ClusterReader, new_hosts: Sequence[Host]) -> None:
+    """Print a warning for each check that these new hosts fail, unless the operator has accepted its id.
+
+    Call it only after the proxy has been tested, because every host contacts its package sources.
+    """
+    # The servers take part, because a new host's clock and connections are judged by them.
+    new_names = {host.name for host in new_hosts}
+    checked_names = new_names | {host.name for host in servers(context.cluster)}
+    checked = [host for host in proxy_gate.list_reached_hosts(context) if host.name in checked_names]
+
+    results = _check_for_bootstrap(context.on(*checked), new_names)
+    errors = [replace(result, may_be_accepted=True) for result in results if result.severity is Severity.ERROR]
+    failures = [error for error in errors if not context.accepted.covers(error)]
+
+    for failure in failures:
+        _print_warning(context, failure)
+    if failures:
+        context.events.warn(f"note: {plural(len(failures), 'preflight check')} failed; continuing because of --yes")
+
+
+def _check_for_bootstrap(context: ClusterReader, new_hosts: Collection[str]) -> list[Problem]:
+    """Run the checks, and return the results that concern only the new hosts, in the order of the manual."""
+    relevant: list[Problem] = []
+    for problem in check_hosts(context, with_proxy=False).results:
+        concerns_only_new_hosts = all(name in new_hosts for name in problem.hosts)
+        if concerns_only_new_hosts and get_check_id(problem) not in IGNORED_BY_BOOTSTRAP:
+            relevant.append(problem)
+    return sorted(merge_problems(relevant), key=lambda result: CHECKS.index(result.id))
+
+
+def _print_warning(context: ClusterReader, result: Problem) -> None:
+    advice = f"\n  → {result.fix}" if result.fix else ""
+    context.events.warn(f"warning: {result.where or 'the cluster'}: {result.text} [{result.id}]{advice}")
 
 
 def _try_proxy_from_one_host(context: ClusterReader) -> None:

@@ -74,6 +74,7 @@ class FakeHosts(dict):
         monkeypatch.setattr("mesosctl.operations.parts.package_removals.add_package_facts", self._adding("packages"))
         monkeypatch.setattr("mesosctl.operations.gate.add_occupants", self._adding("occupants"))
         monkeypatch.setattr("mesosctl.operations.access.host_trust.scan", self._scan)
+        monkeypatch.setattr("mesosctl.operations.setup.preflight.add_source_facts", self._adding("sources"))
         monkeypatch.setattr("mesosctl.operations.setup.preflight.run_all_checks", lambda *_: self.check_results)
 
     def __missing__(self, name):
@@ -129,7 +130,7 @@ class FakeHosts(dict):
         return mark_not_gathered(self[host.name].facts, *([Extra.PACKAGES, Extra.SOURCES] if deep else Extra))
 
     def _adding(self, name):
-        def add(cluster, host, facts, execute):
+        def add(cluster, host, facts, execute, **_):
             return replace(facts, **{name: getattr(self._reach(host.name).facts, name)})
 
         return add

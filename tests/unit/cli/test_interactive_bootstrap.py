@@ -1,5 +1,6 @@
 """What `bootstrap` does by itself on a terminal: host keys and preflight checks, on fake hosts."""
 
+import itertools
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -108,6 +109,32 @@ def test_a_failed_check_of_a_new_host_refuses_until_it_is_accepted(mesosctl, hos
     assert (hosts.written, hosts.locked, questions) == ([], [], [])
     assert "failed, and were accepted" in mesosctl("bootstrap --accept disk").out
     assert hosts.written
+
+
+def test_with_yes_a_failed_check_of_a_new_host_is_a_warning_until_it_is_accepted(mesosctl, hosts, questions):
+    hosts.check_results = [result("disk", "m1"), result("disk", "m2"), result("memory", "a1", Severity.OK)]
+    said = mesosctl("bootstrap --yes").err
+    assert "warning: m1, m2: about disk [disk]\n  → repair it" in said
+    assert "1 preflight check failed; continuing because of --yes" in said
+    assert (set(hosts.written), questions) == ({*SERVERS, "a1"}, [])
+
+    assert "preflight" not in mesosctl("bootstrap --yes --accept disk").err
+
+
+@pytest.mark.parametrize(
+    "states", list(itertools.product(["new", "installed"], ["new", "installed", "down"])), ids="-".join
+)
+def test_with_yes_only_new_hosts_are_checked_and_the_exit_code_stays(states, mesosctl, hosts):
+    state_by_host = dict.fromkeys(SERVERS, states[0]) | {"a1": states[1]}
+    for name, state in state_by_host.items():
+        hosts[name].is_up = state != "down"
+        if state == "installed":
+            hosts[name].facts = replace(hosts[name].facts, enabled=frozenset({"zookeeper"}))
+        hosts.check_results.append(replace(result("disk", name), text=f"{name} is full"))
+
+    said = mesosctl("bootstrap --yes", 1 if "down" in states else 0).err
+    new_hosts = {name for name, state in state_by_host.items() if state == "new"}
+    assert set(re.findall(r"(\w+) is full", said)) == new_hosts
 
 
 def test_the_advice_on_defaults_comes_first_and_replaces_the_warnings_that_it_resolves(mesosctl, hosts, questions):

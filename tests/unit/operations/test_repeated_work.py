@@ -18,7 +18,11 @@ from tests.helpers.toolkit.fake_hosts import FakeHosts
 
 @pytest.mark.parametrize(("line", "exit_code"), [("plan", 2), ("bootstrap -y", 0)])
 def test_the_checks_judge_one_survey_once(cli, monkeypatch, line, exit_code):
-    FakeHosts(monkeypatch)
+    hosts = FakeHosts(monkeypatch)
+    # The preflight checks would survey new hosts again, in more detail.
+    for name in ("m1", "m2", "m3", "a1"):
+        hosts[name].facts = replace(hosts[name].facts, enabled=frozenset({"zookeeper"}))
+
     judge = Mock(wraps=safety_checks.run_checks)
     monkeypatch.setattr(safety_checks, "run_checks", judge)
     cli(line, exit_code)
