@@ -3,7 +3,7 @@
 Each app is restarted at most once, and only after the earlier ones work. The advice names exactly those that are left.
 """
 
-import random
+import itertools
 import re
 import signal
 import subprocess
@@ -16,6 +16,10 @@ from tests.integration.marathon import WAIT_SECONDS, alone, site
 from tests.integration.resident_app import FLAGS
 
 IDS = ["/a", "/b", "/pod"]
+ORDERS = [
+    pytest.param(order, marks=() if order == IDS else pytest.mark.slow)
+    for order in map(list, itertools.permutations(IDS))
+]
 
 
 @pytest.fixture(scope="module")
@@ -64,13 +68,11 @@ def start_held_restart(cli, *later):
     return command
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, 3))])
-def test_the_restarts_end_at_the_first_failure_and_the_advice_completes_them(cli, seed):
-    chance = random.Random(seed)
-    order = chance.sample(IDS, len(IDS))
-    broken = chance.choice(["/a", "/b"])
+@pytest.mark.parametrize("order", ORDERS, ids=" ".join)
+def test_the_restarts_end_at_the_first_failure_and_the_advice_completes_them(cli, order):
+    broken = "/b"
     reached = order[: order.index(broken) + 1]
-    flag = cli.folder / f"{broken[1:]}.broken"
+    flag = cli.folder / "b.broken"
     before = fetch_versions(cli)
 
     flag.touch()
