@@ -92,11 +92,13 @@ def check_run(
     if earlier and earlier.was_computed_from(inputs):
         result = earlier
     else:
+        # `resolve_cluster` completes the cluster's description with the hosts' facts. Repeat that with the newest
+        # facts. An earlier run of the same command may have changed what the servers store about the cluster, or
+        # may have given hosts their certificates.
+        refreshed = resolve_cluster(run.cluster, server_facts | run.facts, refresh_only=True)
         checked_run = SurveyedRun(
-            # `resolve_cluster` completes the cluster's description with the hosts' facts. Repeat that with the newest
-            # facts. An earlier run of the same command may have changed what the servers store about the cluster, or
-            # may have given hosts their certificates.
-            cluster=resolve_cluster(run.cluster, server_facts | run.facts, refresh_only=True),
+            # A mere copy would have to derive its values again, such as the runtime's bundle.
+            cluster=run.cluster if refreshed == run.cluster else refreshed,
             hosts=run.hosts,
             facts=facts,
             servers=server_facts,
