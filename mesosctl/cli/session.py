@@ -48,6 +48,7 @@ from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
+from mesosctl.facts import Facts
 from mesosctl.inspection.renamed_cluster import FolderChange, finish_renaming, follow_renaming
 from mesosctl.inspection.seen_certificates import record_certificate_expiry
 from mesosctl.inventory import edit
@@ -231,13 +232,13 @@ class Session(Events):
         )
         self.context = replace(self._create_context(resolve_cluster(cluster)), open_apis=self.context.open_apis)
 
-    def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
+    def catch_up(self, *, only_if_behind: bool = False, server_facts: dict[str, Facts] | None = None) -> Record | None:
         """Ask the servers what was changed from other machines, and read the inventory again.
 
         Return the servers' record of the cluster, or None if the servers were not asked or did not answer.
 
         This machine caches the record. With `only_if_behind`, the servers are asked at most once in a session, and only
-        if the cached record is evidently incomplete.
+        if the cached record is evidently incomplete. If `server_facts` is given, the servers' facts are added to it.
         """
         from mesosctl.inspection.catch_up import catch_up, is_cache_incomplete
 
@@ -246,9 +247,16 @@ class Session(Events):
             return None
 
         self._has_caught_up = True
-        if newest := catch_up(self.cluster):
+        if newest := catch_up(self.cluster, server_facts):
             self.reload()
         return newest
+
+    def catch_up_with_facts(self) -> Mapping[str, Facts]:
+        """Catch up, and return the servers' facts. Return none if they were gathered for an outdated cluster."""
+        facts: dict[str, Facts] = {}
+        previous_cluster = self.cluster
+        self.catch_up(server_facts=facts)
+        return facts if self.cluster == previous_cluster else {}
 
     def _change_state_folder(self, change: FolderChange | None) -> None:
         if not change:

@@ -41,7 +41,7 @@ from mesosctl.facts import (
     zookeeper,
 )
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.extras import Extra, mark_not_gathered
+from mesosctl.facts.extras import Extra, Skippable, mark_not_gathered
 from mesosctl.facts.sshd_query import ASK_SSHD
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import (
@@ -77,8 +77,13 @@ TOPICS = {
 Each module has a script of the same name, such as `docker.sh`. The module's function `variables` returns the values for
 that script.
 """
-_FINAL_SCRIPTS = ("runtime", "identity", "authorities", "record")
+_FINAL_SCRIPTS = ("docker_bridge", "runtime", "identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
+_SKIPPABLE_SCRIPTS = {
+    "docker": Skippable.DOCKER,
+    "docker_bridge": Skippable.DOCKER,
+    "proxy_overrides": Skippable.PROXY_OVERRIDES,
+}
 _BUILDING = threading.Lock()
 """All hosts' threads begin at once. Without this lock, each would read and prepare the scripts that they all share."""
 
@@ -91,6 +96,7 @@ def gather(
     lock: Lock | None = None,
     deep: bool = False,
     prerequisites: bool = True,
+    skipped: frozenset[Skippable] = frozenset(),
     on_lock_wait: LockWaitCallback = ignore_progress,
 ) -> Facts:
     """Run the facts program on a host, and return the host's facts. `execute` runs a shell program on that host.
@@ -106,12 +112,14 @@ def gather(
     - PACKAGES, a prediction of what installing packages would change, is never gathered here.
     - SOURCES, the test of the package sources, is never gathered here either.
 
-    The groups that were not gathered are marked as missing in the result. Raises TransportError if the host could not
-    be locked, or if the program's output is incomplete.
+    The groups that were not gathered, including the `skipped` ones, are marked as missing in the result. Raises
+    TransportError if the host could not be locked, or if the program's output is incomplete.
     """
     nonce = secrets.token_hex(8)
     with _BUILDING:
-        program = _build_facts_program(cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites)
+        program = _build_facts_program(
+            cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites, skipped=skipped
+        )
 
     reader = FactsReader(nonce, on_lock_wait)
     execute(program, reader.add_line)
@@ -120,7 +128,7 @@ def gather(
     if not reader.complete:
         raise make_connection_lost_error(host.name)
 
-    gathered = reader.build_facts()
+    gathered = mark_not_gathered(reader.build_facts(), *skipped)
     # Record when the host's certificates expire, so that the command can print a warning before it exits.
     certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
@@ -139,11 +147,13 @@ def _build_facts_program(
     lock: Lock | None,
     deep: bool,
     prerequisites: bool,
+    skipped: frozenset[Skippable],
 ) -> str:
     """Return the sh program that prints a host's facts. It begins with the variables that the `.sh` files expect."""
     settings = {
         "deep": str(int(deep)),
-        "python": str(int(deep or runs_mesos(host))),
+        "python": str(int(Skippable.PYTHON not in skipped and (deep or runs_mesos(host)))),
+        "list_packages": str(int(Skippable.INSTALLED_PACKAGES not in skipped)),
         "programs": " ".join(PROGRAMS),
         "marathon": cluster.marathon.home,
         "components": "|".join(component.service for component in COMPONENTS),
@@ -156,17 +166,23 @@ def _build_facts_program(
         settings |= topic.variables(cluster, host)
 
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
-    body = [f"{variables}\n", ASK_SSHD, _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
+    body = [
+        f"{variables}\n",
+        ASK_SSHD,
+        _load_facts_script(skipped),
+        certificate_expiry.build_certificate_query(cluster),
+    ]
     if deep:
         body.append(deep_facts.build_program(cluster, host, prerequisites=prerequisites))
     return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
 @functools.cache
-def _load_facts_script() -> str:
+def _load_facts_script(skipped: frozenset[Skippable]) -> str:
     """Return the `.sh` files of the package `facts` as one text, without comments and indentation."""
     names = ("host", "ownership", "firewall", *TOPICS, *_FINAL_SCRIPTS)
-    return without_indentation("".join(read_compact_script(f"facts/{name}.sh") for name in names))
+    needed = (name for name in names if _SKIPPABLE_SCRIPTS.get(name) not in skipped)
+    return without_indentation("".join(read_compact_script(f"facts/{name}.sh") for name in needed))
 
 
 class FactsReader(PrintedValues):

@@ -44,7 +44,7 @@ from mesosctl.engine.lock_holder import Holder, LockedError, make_locked_refusal
 from mesosctl.engine.scripts import run_query
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.extras import Extra
+from mesosctl.facts.extras import Extra, Skippable
 from mesosctl.model import Cluster, Host, changed_host_keys
 from mesosctl.model.report import (
     HostFailure,
@@ -95,7 +95,7 @@ class Run:
     `action` is the run's name in the report. `listener` receives progress events, for example to display them.
 
     `lock` keeps other operators away. If a lock is given, the first program on each host locks that host. With
-    `release_locks`, the run unlocks the hosts when it ends.
+    `release_locks`, the run unlocks the hosts when it ends. The `skipped_facts` are gathered only with `deep`.
     """
 
     def __init__(
@@ -109,6 +109,7 @@ class Run:
         hosts: Sequence[Host] | None = None,
         listener: ReportListener | None = None,
         options: Options | None = None,
+        skipped_facts: frozenset[Skippable] = frozenset(),
     ) -> None:
         self.cluster = cluster
         self.transport = transport
@@ -118,12 +119,15 @@ class Run:
         """Hides the cluster's secrets in all text that comes from a host."""
 
         self.facts: dict[str, Facts] = {}
+        self.known_facts: Mapping[str, Facts] = {}
+        """Facts that the command has just gathered. A run without a lock uses them instead of asking again."""
         self.report = Report(run_id=lock.host_lock.run if lock else new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
 
         self._listener = SerialListener(listener or SilentListener())
         self._lock = lock
         self._release_locks = release_locks
+        self._skipped_facts = skipped_facts
         self._survey: Run | None = None
         self._connections: dict[str, Connection] = {}
         self._started = time.monotonic()
@@ -229,6 +233,10 @@ class Run:
         lock_holders: dict[str, Holder] = {}
 
         def gather_one(host: Host) -> None:
+            if host.name in self.known_facts and not (deep or self._lock):
+                self.facts[host.name] = self.known_facts[host.name]
+                return
+
             execute = partial(self._execute, host)
             # Called if the program has to wait for the lock of another run.
             on_lock_wait = partial(self._show_lock_wait, host)
@@ -242,6 +250,7 @@ class Run:
                         lock=lock,
                         deep=deep,
                         prerequisites=prerequisites,
+                        skipped=frozenset() if deep else self._skipped_facts,
                         on_lock_wait=on_lock_wait,
                     )
             except LockedError as error:
@@ -315,7 +324,7 @@ class Run:
 
         def gather_one(host: Host) -> None:
             with suppress(TransportError):
-                gathered = gather(self.cluster, host, partial(self._execute, host))
+                gathered = gather(self.cluster, host, partial(self._execute, host), skipped=self._skipped_facts)
                 facts[host.name] = self._add_login_method(host, gathered)
 
         self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in only_in_survey], gather_one, shown=False)
@@ -483,6 +492,7 @@ class ApplyingRun(Run):
         hosts: Sequence[Host] | None = None,
         listener: ReportListener | None = None,
         options: Options | None = None,
+        skipped_facts: frozenset[Skippable] = frozenset(),
     ) -> None:
         super().__init__(
             cluster,
@@ -493,6 +503,7 @@ class ApplyingRun(Run):
             hosts=hosts,
             listener=listener,
             options=options,
+            skipped_facts=skipped_facts,
         )
 
         self.watch_apps: AppWatch | None = None

@@ -1,12 +1,14 @@
-"""Lists the facts about a host that are expensive to gather, and so are gathered only on request.
+"""Lists the facts about a host that are expensive to gather, so that not every command gathers them.
 
-These facts come in groups (`Extra`), and each command declares which groups it needs. The fields of the other groups
-hold a `NotGathered` placeholder, which raises an error when it is used. That way, a fact that nobody has gathered is
-never mistaken for an empty value.
+These facts come in groups. An `Extra` is gathered on request, and a `Skippable` unless a command has no use for it. The
+fields of the other groups hold a `NotGathered` placeholder, which raises an error when it is used. That way, a fact
+that nobody has gathered is never mistaken for an empty value.
 """
 
 from __future__ import annotations
 
+import functools
+from collections.abc import Iterable
 from dataclasses import replace
 from enum import Enum
 from typing import Any, NoReturn
@@ -14,8 +16,17 @@ from typing import Any, NoReturn
 from mesosctl.facts import Facts
 
 
-class Extra(Enum):
+class FactGroup(Enum):
     """A group of facts that are gathered together. Each value lists the group's fields in `Facts`."""
+
+    def is_in(self, facts: Facts) -> bool:
+        """Return whether this group has been gathered in `facts`."""
+        # A group is gathered as a whole, so its first field stands for all.
+        return not isinstance(getattr(facts, self.value[0]), NotGathered)
+
+
+class Extra(FactGroup):
+    """A group of facts that is gathered only on request."""
 
     OCCUPANTS = ("occupants",)
     """The files, directories and listening processes of other programs that are in mesosctl's way."""
@@ -36,10 +47,31 @@ class Extra(Enum):
     )
     """The other facts of `mesosctl check`. They only show whether a host is fit for an installation."""
 
-    def is_in(self, facts: Facts) -> bool:
-        """Return whether this group has been gathered in `facts`."""
-        # A group is gathered as a whole, so its first field stands for all.
-        return not isinstance(getattr(facts, self.value[0]), NotGathered)
+
+class Skippable(FactGroup):
+    """A group of facts that only some stages use. Nothing that is stored about a cluster may depend on one."""
+
+    PYTHON = ("pythons", "libc")
+    INSTALLED_PACKAGES = ("installed_packages",)
+    DOCKER = ("docker_engine",)
+    """Also includes the fields of `network` from which a network for Docker's bridge is chosen."""
+    PROXY_OVERRIDES = ("proxy_overrides",)
+
+
+ALL_SKIPPABLE = frozenset(Skippable)
+_SOFTWARE = (Skippable.PYTHON, Skippable.INSTALLED_PACKAGES)
+_UNUSED_BY_STAGE = {
+    **dict.fromkeys(("access", "selinux", "cleanup"), ALL_SKIPPABLE),
+    **dict.fromkeys(("prepare", "proxy", "proxy-agents", "proxy-ingress", "proxy-alerts"), _SOFTWARE),
+    **dict.fromkeys(("zookeeper", "masters", "agents", "marathons"), (*_SOFTWARE, Skippable.PROXY_OVERRIDES)),
+    "configure": (Skippable.INSTALLED_PACKAGES, Skippable.PROXY_OVERRIDES),
+}
+"""The groups that neither a stage nor its safety checks use. A stage that is not listed gets all groups."""
+
+
+def find_unused_facts(stages: Iterable[str]) -> frozenset[Skippable]:
+    """Return the groups of facts that none of the stages with these names uses."""
+    return ALL_SKIPPABLE.intersection(*(_UNUSED_BY_STAGE.get(stage, ()) for stage in stages))
 
 
 class NotGathered:
@@ -54,10 +86,15 @@ class NotGathered:
     __bool__ = __len__ = __iter__ = __getitem__ = __getattr__ = __str__ = __eq__ = __hash__ = _fail
 
 
-_MISSING = {name: NotGathered(name) for extra in Extra for name in extra.value}
-
-
-def mark_not_gathered(facts: Facts, *extras: Extra) -> Facts:
+def mark_not_gathered(facts: Facts, *groups: FactGroup) -> Facts:
     """Return a copy of `facts` in which the fields of these groups hold `NotGathered`."""
-    missing: dict[str, Any] = {name: _MISSING[name] for extra in extras for name in extra.value}
+    missing = {name: _get_placeholder(name) for group in groups for name in group.value}
+    if Skippable.DOCKER in groups:
+        for_bridge = {name: _get_placeholder(name) for name in ("peers", "bridge_flags", "has_mtu_flag")}
+        missing["network"] = replace(facts.network, **for_bridge)
     return replace(facts, **missing)
+
+
+@functools.cache
+def _get_placeholder(name: str) -> Any:
+    return NotGathered(name)

@@ -1,6 +1,6 @@
 # Prints facts about the host, a line `NONCE KEY VALUE` each. The head of the program sets n (nonce), w (1: a run that
-# will change the host follows), deep (1: for the preflight check), python (1: look for Python), marathon (its
-# folder) and programs (those that may be missing).
+# will change the host follows), deep (1: for the preflight check), python (1: look for Python), list_packages (1:
+# list the installed ones), marathon (its folder) and programs (those that may be missing).
 #
 # Every command pays for this program on every host, and its cost is the processes that it starts. So the shell does what
 # it can itself, and an expensive tool runs only after a cheap test has shown that it may find something.
@@ -76,7 +76,7 @@ if [ -f "$S/manifest" ]; then
 	done <"$S/manifest"
 fi
 # A host that was set up usually lacks no package. Knowing that saves the round trip of package_removals.sh.
-if [ -n "$_units" ]; then
+if [ "$list_packages" = 1 ] && [ -n "$_units" ]; then
 	if [ -s /var/lib/dpkg/status ] && command -v apt-get >/dev/null; then
 		note apt_packages "$(dpkg-query -W -f='${db:Status-Status}:${Package} ' 2>/dev/null)"
 	else

@@ -9,6 +9,7 @@ if read -r _boot </proc/sys/kernel/random/boot_id && read -r _line </proc/1/stat
 fi 2>/dev/null
 # An engine that is about to start takes a network for its bridge, so all addresses and peers of the host matter.
 new_bridge=$bridged
+[ "${docker_main_pid:-0}" = 0 ] || new_bridge=
 case $told in *"$n docker_pid "[0-9]*) new_bridge= ;; esac
 # shellcheck disable=SC2086 # lists of words
 set -- ${SSH_CONNECTION:-}
@@ -43,10 +44,6 @@ _count=0 _measured=' '
 	_measured="$_measured$_name "
 	if [ -n "$bridged" ] && read -r _mtu 2>/dev/null <"/sys/class/net/$_name/mtu"; then note mtu "$_name $_mtu"; fi
 done </proc/net/route
-if [ -n "$new_bridge" ] || [ "$bridged$deep" = 11 ]; then
-	# shellcheck disable=SC2086 # a list of names
-	[ -z "$proxy_names" ] || timeout 10 getent ahostsv4 $proxy_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
-fi
 for _name in mesos-names mesos-ingress; do
 	[ ! -f /run/$_name/status.json ] || [ -f /run/systemd/system/$_name-haproxy.service ] || note controller_with_children $_name
 done
@@ -57,18 +54,4 @@ if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /
 		case $_users in *,pid=1,*) ! grep -qsxF "ListenStream=$_local" /run/systemd/system/mesos-names-resolver.socket || continue ;; esac
 		grep -qsE '/mesos-names(-[a-z]+)?\.service$' "/proc/${_pid%%,*}/cgroup" || tell name_server "$_local $_users"
 	done
-fi
-if [ -n "$new_bridge" ]; then
-	for _file in /etc/resolv.conf /run/systemd/resolve/resolv.conf; do
-		[ ! -f $_file ] || while read -r _key _address _; do [ "$_key" != nameserver ] || note peer "$_address"; done <$_file
-	done
-	# among them is this login's client or bastion, whose address sudo does not pass on
-	set -f
-	# shellcheck disable=SC2046
-	set -- $(ss -Htn state established 2>/dev/null)
-	set +f
-	note connections "$*"
-	# docker.sh has read the flags from the engine's files.
-	case $docker_flags in *--bip* | *--bridge* | *--default-address-pool* | *--config-file*) note bridge_flags 1 ;; esac
-	case $docker_flags in *--mtu*) note mtu_flag 1 ;; esac
 fi

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.record import Record, read_cached
@@ -41,16 +42,20 @@ def is_cache_incomplete(cluster: Cluster) -> bool:
     return not all(host.host_keys and is_address(host.ip) for host in cluster.hosts)
 
 
-def catch_up(declared: DeclaredCluster) -> Record | None:
+def catch_up(declared: DeclaredCluster, server_facts: dict[str, Facts] | None = None) -> Record | None:
     """Refresh the cache from the servers, and return the servers' record.
 
     The caller must then read the inventory again, because the cached values become part of the cluster when it is read.
+    A caller that needs the servers' complete facts too passes `server_facts`, to which they are added.
 
     Returns None if no server answers, or if the servers belong to another cluster. Neither case is reported here,
     because the calling command will run into the same problem and report it.
     """
     cluster = resolve_cluster(declared)
-    facts = gather_verified_facts(cluster, identity.servers(cluster))
+    skipped = ALL_SKIPPABLE if server_facts is None else frozenset()
+    facts = gather_verified_facts(cluster, identity.servers(cluster), skipped)
+    if server_facts is not None:
+        server_facts.update(facts)
     if not facts:
         return None
 
@@ -94,7 +99,9 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
     return f"{note}. They will be new, unless you first run: mesosctl state import FILE"
 
 
-def gather_verified_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
+def gather_verified_facts(
+    cluster: Cluster, hosts: Sequence[Host], skipped: frozenset[Skippable] = ALL_SKIPPABLE
+) -> Mapping[str, Facts]:
     """Return the facts of the hosts, by host name.
 
     A host is left out if it does not answer, or if its SSH host key cannot be verified.
@@ -106,6 +113,8 @@ def gather_verified_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[st
     verifiable_hosts = select_verifiable_hosts(cluster, hosts)
     if not verifiable_hosts:
         return {}
-    with Run(cluster, open_transport(cluster), action="read the record", hosts=verifiable_hosts) as run:
+    with Run(
+        cluster, open_transport(cluster), action="read the record", hosts=verifiable_hosts, skipped_facts=skipped
+    ) as run:
         run.gather()
     return run.facts

@@ -15,6 +15,7 @@ from dataclasses import dataclass, fields, replace
 from typing import Any, Generic, TypeVar
 
 from mesosctl.engine.step import Step
+from mesosctl.facts.extras import Skippable, find_unused_facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Report, Status
 from mesosctl.operations import hooks
@@ -183,6 +184,10 @@ class Operation(ABC, Generic[P, R]):
         """Return the names of the hosts that must not be contacted at all."""
         return ()
 
+    def list_unused_facts(self, context: ClusterReader) -> frozenset[Skippable]:
+        """Return the groups of facts that need not be gathered. Using one of them then raises an error."""
+        return frozenset()
+
     def preconditions(self) -> Sequence[Precondition]:
         """Return the functions that check the cluster's state after the survey, before `plan` is called."""
         return ()
@@ -226,6 +231,9 @@ class StepsOperation(Operation[Plan, Outcome]):
     steps: Sequence[Step]
     question: str = ""
     revert: bool = False
+
+    def list_unused_facts(self, context: ClusterReader) -> frozenset[Skippable]:
+        return find_unused_facts(step.stage.name for step in self.steps)
 
     def plan(self, context: ClusterReader) -> Plan:
         return plan_steps(context, self.steps, self.question, revert=self.revert)

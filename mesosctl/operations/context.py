@@ -23,6 +23,7 @@ from mesosctl.engine.run import ApplyingRun, AppWatch, Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import Skippable
 from mesosctl.inventory import edit, exported
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.proxy_credentials import ProxyCredentials
@@ -92,6 +93,8 @@ class ClusterReader:
     """Whether to put off downloading tarballs until a run changes hosts, because the plan may never be applied."""
     diff: bool = False
     """Whether the operator wants to see diffs."""
+    skipped_facts: frozenset[Skippable] = frozenset()
+    """The groups of facts that the operation does not use."""
     connect: Callable[[Cluster], Transport] = open_transport
     open_apis: Callable[[Cluster], ClusterApis] = open_apis_over_ssh
     survey: Survey = field(default_factory=Survey)
@@ -182,11 +185,17 @@ class ClusterReader:
     # Gathering facts
 
     def gather_facts(
-        self, hosts: Sequence[Host], unlocked_hosts: Sequence[Host] = (), *, lock: ClusterLock | None = None
+        self,
+        hosts: Sequence[Host],
+        unlocked_hosts: Sequence[Host] = (),
+        *,
+        lock: ClusterLock | None = None,
+        known_facts: Mapping[str, Facts] | None = None,
     ) -> None:
         """Add the facts of `hosts` and `unlocked_hosts` to the survey. With a `lock`, `hosts` are locked as well.
 
-        Raises RefusedError if another operation has locked one of the hosts.
+        Without a lock, the hosts in `known_facts` are not asked again. Raises RefusedError if another operation has
+        locked one of the hosts.
         """
         self.survey.expire()
         unlocked = {host.name for host in unlocked_hosts} - {host.name for host in hosts}
@@ -194,6 +203,7 @@ class ClusterReader:
 
         with surveyed._show_progress((), quiet=True) as listener:
             run = surveyed._create_run(Run, self.connect(self.cluster), listener, lock=lock)
+            run.known_facts = known_facts or {}
             self.survey.gather(run, unlocked=unlocked)
 
     def check_identity(self, *, may_shrink: bool = True) -> None:
@@ -311,6 +321,7 @@ class ClusterReader:
             hosts=self.limit.hosts,
             listener=listener,
             options=self.options,
+            skipped_facts=self.skipped_facts,
         )
 
     def _show_progress(self, steps: Sequence[Step], *, quiet: bool) -> AbstractContextManager[ReportListener]:

@@ -183,6 +183,8 @@ def _prepare_context(
         works_without_vault=operation.works_without_vault,
         shows_preview=shows_preview,
         defers_downloads=defers_downloads,
+        # An offline bundle examines the hosts' software, whichever stages are selected.
+        skipped_facts=frozenset() if context.cluster.bundle else operation.list_unused_facts(context),
         survey=Survey(),
     )
 

@@ -14,6 +14,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from typing import Any, NamedTuple, TypeVar
 
+from mesosctl.facts import Facts
 from mesosctl.inspection.probes.agent_probes import AgentProbe, probe_agents
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.background import run_in_background
@@ -100,9 +101,14 @@ class ClusterAccess:
             return dict.fromkeys(commands, ConnectionFailure.from_error(error))
         return dict(zip(commands, outputs, strict=True))
 
-    def start_comparing_files(self, hosts: Sequence[Host]) -> Future[dict[str, FileComparison]]:
+    def start_comparing_files(
+        self, hosts: Sequence[Host], known_facts: Mapping[str, Facts] | None = None
+    ) -> Future[dict[str, FileComparison]]:
         """Begin to compare the managed files of these hosts in the background, unless a comparison has begun."""
-        return self._start_once("files", lambda: compare_managed_files(self._cluster, hosts, parallel=self._parallel))
+        return self._start_once(
+            "files",
+            lambda: compare_managed_files(self._cluster, hosts, parallel=self._parallel, known_facts=known_facts),
+        )
 
     def get_file_comparison(self, host: str) -> FileComparison:
         """Wait for the comparison that `start_comparing_files` has begun, and return one host's result."""

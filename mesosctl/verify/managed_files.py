@@ -55,7 +55,9 @@ class FileComparison:
     """Why all or some of the files cannot be compared from the machine that runs mesosctl."""
 
 
-def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, FileComparison]:
+def compare_managed_files(
+    cluster: Cluster, hosts: Sequence[Host], *, parallel: int, known_facts: Mapping[str, Facts] | None = None
+) -> dict[str, FileComparison]:
     """Compare the managed files of these hosts with the inventory, and return the results by host name."""
     limit = Limit(hosts=tuple(hosts), stages=None)
     context = ClusterReader(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
@@ -63,7 +65,7 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
     try:
         # Like `plan`, also gather facts from the servers that were not selected. Servers store a record of the cluster,
         # which is needed to complete the inventory.
-        context.gather_facts(hosts, [host for host in cluster.hosts if host.is_server])
+        context.gather_facts(hosts, [host for host in cluster.hosts if host.is_server], known_facts=known_facts)
         return _compare_hosts(context.with_resolved_cluster())
     except MesosctlError as error:
         # Report only the first line, because further lines may quote files.

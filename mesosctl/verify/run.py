@@ -15,7 +15,7 @@ import inspect
 import io
 import os
 import sys
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Future, wait
 from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
@@ -29,6 +29,7 @@ import pytest
 
 from mesosctl.engine.failure_causes import to_host_failure
 from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.settings.mask import Mask
@@ -72,13 +73,18 @@ class Selection:
 
 
 def run(
-    cluster: Cluster, selection: Selection, *, parallel: int, tell: Callable[[VerifyResult], None]
+    cluster: Cluster,
+    selection: Selection,
+    *,
+    parallel: int,
+    tell: Callable[[VerifyResult], None],
+    known_facts: Mapping[str, Facts] | None = None,
 ) -> list[Omission]:
     """Run the checks, on up to `parallel` hosts at a time, and return what was not checked.
 
     `tell` is called with each host's result as soon as that host is done, and finally with the result for the whole
     cluster. A host without checks is skipped. The checks of the whole cluster run only if all hosts are selected and at
-    least one of them responds.
+    least one of them responds. The hosts in `known_facts` are not asked for their facts again.
 
     Raises UsageError for an invalid expression or folder, and MesosctlError if the suite cannot run.
     """
@@ -94,7 +100,7 @@ def run(
     keyword_options = ["-k", selection.keyword_expression] if selection.keyword_expression else []
     folders = [str(folder.resolve()) for folder in selection.folders]
     with as_file(files("mesosctl.verify").joinpath("suite")) as suite:
-        plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
+        plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell, known_facts=known_facts)
         options = ["-c", os.devnull, f"--rootdir={suite}", *PLAIN_OPTIONS, *EXPLANATION_OPTIONS, *keyword_options]
         if not folders:
             options += SHIPPED_ONLY_OPTIONS
@@ -158,10 +164,12 @@ class Plugin(Fixtures):
         *,
         parallel: int,
         tell: Callable[[VerifyResult], None],
+        known_facts: Mapping[str, Facts] | None,
     ) -> None:
         super().__init__(cluster, selection.hosts, selection.role, parallel=parallel)
         self._selection = selection
         self._suite = suite
+        self._known_facts = known_facts
         self._parallel = parallel
         self._report_result = tell
         self._mask = Mask(cluster)
@@ -342,7 +350,8 @@ class Plugin(Fixtures):
         # The files that mesosctl manages are compared for all hosts in a single dry run.
         self._compared_hosts = [get_tested_host_name(item) for item in items if _uses(item, "file_comparison")]
         if self._compared_hosts:
-            started.append(self._access.start_comparing_files(list(map(self._cluster.host, self._compared_hosts))))
+            hosts = list(map(self._cluster.host, self._compared_hosts))
+            started.append(self._access.start_comparing_files(hosts, self._known_facts))
 
         # The proxy is tested for all hosts together, so that only one of them tries a wrong password.
         if proxy_hosts := [get_tested_host_name(item) for item in items if _uses(item, "proxy_result")]:

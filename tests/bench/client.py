@@ -1,5 +1,7 @@
 """mesosctl with the payload, the way `bootstrap` works: inventory, facts and locks, one stage, report, audit log.
 
+The payload uses no facts, so it gathers those that every change needs, as `selinux set` and `start-cluster` do.
+
 `python -m tests.bench.client INVENTORY` prints how many resources were changed and how many hosts failed.
 """
 
@@ -16,6 +18,7 @@ def main(inventory: str) -> int:
     from mesosctl.engine.lock import ClusterLock
     from mesosctl.engine.run import ApplyingRun
     from mesosctl.engine.stage import StageRun
+    from mesosctl.facts.extras import ALL_SKIPPABLE
     from mesosctl.inventory.load import load_inventory
     from mesosctl.model.report import Status, new_run_id
     from mesosctl.resources.program import APPLY
@@ -30,7 +33,9 @@ def main(inventory: str) -> int:
 
     cluster = load_inventory(Path(inventory))
     lock = ClusterLock(cluster, new_run_id(), "bootstrap", 600)
-    with ApplyingRun(cluster, open_transport(cluster), action="bootstrap", lock=lock, release_locks=True) as run:
+    with ApplyingRun(
+        cluster, open_transport(cluster), action="bootstrap", lock=lock, release_locks=True, skipped_facts=ALL_SKIPPABLE
+    ) as run:
         audit.record_begin(cluster, run.report, run.mask)
         run.gather()
         wanted = {host.name: resources() for host in run.alive}

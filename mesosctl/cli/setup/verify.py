@@ -157,8 +157,6 @@ def verify(
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
 
     session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
-    # Fetch the changes that other operators have made to the cluster from their own machines.
-    session.catch_up()
     selected_role: Role | None = None
     if role:
         selected_role = Role.AGENT if role == "slave" else Role(role)
@@ -188,6 +186,8 @@ def _run_checks(
     """
     from mesosctl.verify.run import Selection, run
 
+    # Fetch the changes that other operators have made to the cluster from their own machines.
+    server_facts = session.catch_up_with_facts()
     # Ask for all SSH and sudo passwords now, because the progress bar would overwrite a prompt.
     session.ask_for_logins()
     hosts = tuple(session.limit.hosts)
@@ -206,7 +206,9 @@ def _run_checks(
         hidden=not can_draw_live(sys.stderr),
     ) as progress:
         selection = Selection(hosts, role, keyword_expression, folders)
-        omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_result)
+        omissions = run(
+            session.cluster, selection, parallel=session.options.parallel, tell=record_result, known_facts=server_facts
+        )
 
     if session.cluster.mesos.tls:
         # When the command ends, it warns about expiring certificates, but only if this process has seen their dates.

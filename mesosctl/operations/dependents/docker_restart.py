@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import Skippable
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Action, Report, Status
 from mesosctl.operations.dependents.listing import Json
@@ -31,6 +32,8 @@ def find_restarts(cluster: Cluster, facts: Mapping[str, Facts], dry_run: Report)
     restarting, replacing_tasks = set(), set()
     for name, result in dry_run.results():
         if result.status is not Status.PENDING or name not in facts:
+            continue
+        if not Skippable.DOCKER.is_in(facts[name]):  # a step that restarts Docker needs these facts itself
             continue
         if Action.RESTART in result.actions and result.subject == facts[name].docker_engine.service:
             restarting.add(name)

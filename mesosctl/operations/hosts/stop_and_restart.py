@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.errors import UsageError
+from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable
 from mesosctl.model import Host
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, StepsOperation, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
@@ -30,6 +31,9 @@ class StopCluster(Operation[StopPlan, Outcome]):
     """Stops the cluster's services on the selected hosts."""
 
     action = "stop-cluster"
+
+    def list_unused_facts(self, context: ClusterReader) -> frozenset[Skippable]:
+        return ALL_SKIPPABLE
 
     def plan(self, context: ClusterReader) -> StopPlan:
         cluster, hosts = context.cluster, context.limit.hosts

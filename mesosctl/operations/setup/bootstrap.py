@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import Skippable, find_unused_facts
 from mesosctl.inspection.status import disasters
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Status
@@ -95,6 +96,11 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     def __post_init__(self) -> None:
         if self.offers_renaming:
             self.waived_checks = (CLUSTER_NAME,)
+
+    def list_unused_facts(self, context: ClusterReader) -> frozenset[Skippable]:
+        stages = (step.stage.name for step in workflow.build_bootstrap_steps(context.limit))
+        # Any selection may be refused because an upgrade is due, and that depends on the Python of each host.
+        return find_unused_facts(stages) - {Skippable.PYTHON}
 
     def plan(self, context: ClusterReader) -> BootstrapPlan:
         """Return a plan with one step for each stage. Only its dry run will show what those steps change."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Operation, Outcome, Plan, plan_steps
@@ -25,6 +26,9 @@ class StartCluster(Operation[Plan, Outcome]):
     """
 
     action = "start-cluster"
+
+    def list_unused_facts(self, context: ClusterReader) -> frozenset[Skippable]:
+        return ALL_SKIPPABLE
 
     def plan(self, context: ClusterReader) -> Plan:
         """Plan the steps that start the services. Hosts with outdated secrets are skipped."""

@@ -124,10 +124,10 @@ class FakeHosts(dict):
 
         return _Connection(run=execute, login_method=fake.login_method, duplicate=lambda: self._connect(host))
 
-    def _gather(self, cluster, host, execute, *, lock=None, deep=False, **_):
+    def _gather(self, cluster, host, execute, *, lock=None, deep=False, skipped=(), **_):
         self._reach(host.name).take_lock(host.name, lock)
         self.gathered.append(host.name)
-        return mark_not_gathered(self[host.name].facts, *([Extra.PACKAGES, Extra.SOURCES] if deep else Extra))
+        return mark_not_gathered(self[host.name].facts, *skipped, *([Extra.PACKAGES, Extra.SOURCES] if deep else Extra))
 
     def _adding(self, name):
         def add(cluster, host, facts, execute, **_):

@@ -190,3 +190,10 @@ def test_the_command_reports_the_host_and_the_file(cli, installed):
 
     screen = cli("verify -k managed_files --limit m1").out
     assert "Managed files on m1: the hosts run release 0.6.0" in screen
+
+
+def test_verify_gathers_the_facts_of_each_host_once(cli, installed, monkeypatch):
+    monkeypatch.setattr("mesosctl.transport.host_key_scan.select_verifiable_hosts", lambda cluster, hosts: hosts)
+    installed.gathered.clear()
+    cli("verify -k test_managed_files")
+    assert sorted(installed.gathered) == ["a1", "m1"]

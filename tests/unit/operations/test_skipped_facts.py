@@ -1,0 +1,77 @@
+"""A command that skips some facts plans and refuses the same as with all facts."""
+
+import re
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from mesosctl.engine import run
+from mesosctl.errors import ExitCode
+from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable, find_unused_facts
+from mesosctl.facts.network import LocalNameServer, NetworkFacts
+from mesosctl.tasks import STAGES
+from mesosctl.tasks.safety_checks.claims import list_bootstrap_claims
+from tests.helpers.cases import sample_cases
+from tests.helpers.toolkit.fake_workload import FakeWorkload
+from tests.unit.cli import command_line
+
+STAGE_NAMES = [stage.name for stage in STAGES if find_unused_facts([stage.name])]
+SELECTIONS = [
+    *STAGE_NAMES,
+    *sample_cases(",".join(Random(seed).sample([*STAGE_NAMES, "a1", "m1"], 3)) for seed in range(10)),
+]
+COMMANDS = [
+    *(f"bootstrap --limit {selection}" for selection in SELECTIONS),
+    *("proxy set", "proxy unset", "selinux set permissive", "start-cluster", "stop-cluster", "restart agent"),
+]
+ODDITIES = (
+    {"docker_engine": DockerFacts(path="/usr/bin/dockerd", client="docker", running=True, version="27")},
+    {"docker_engine": DockerFacts(podman=True)},
+    {"network": NetworkFacts(name_servers=(LocalNameServer("0.0.0.0", "dnsmasq"),))},
+    {"enabled": frozenset(), "started": frozenset(), "running": frozenset()},
+    {"selinux": "enforcing", "selinux_config": "enforcing"},
+    {"pythons": ()},
+)
+
+
+@pytest.fixture
+def hosts(cli, monkeypatch):
+    hosts = FakeWorkload(monkeypatch).hosts
+    with Path("inventory.yaml").open("a") as inventory:
+        inventory.write("proxy: {http: 'http://192.0.2.9:3128'}\n")
+
+    def add_occupants(cluster, host, facts, execute):
+        """Read the facts that the real search for occupants reads."""
+        assert Skippable.DOCKER.is_in(facts)
+        list_bootstrap_claims(cluster, host, facts)
+        return replace(facts, occupants=())
+
+    monkeypatch.setattr("mesosctl.operations.gate.add_occupants", add_occupants)
+    return hosts
+
+
+def describe_dry_run(command):
+    done = command_line.run(*command.split(), "--dry-run", "-v")
+    return done.returncode, sorted(re.sub(r" +[\d.]+ ?m?s\b", "", done.stdout + done.stderr).splitlines())
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_the_plan_and_the_refusals_equal_those_with_all_facts(hosts, monkeypatch, command):
+    random = Random(command)
+    for host in hosts.values():
+        host.facts = replace(host.facts, **random.choice(ODDITIES))
+
+    with_fewer_facts = code, lines = describe_dry_run(command)
+    assert code in (ExitCode.OK, ExitCode.CHANGES_PENDING, ExitCode.REFUSED), lines
+
+    monkeypatch.setattr(run, "gather", lambda *arguments, skipped, **options: hosts._gather(*arguments, **options))
+    assert describe_dry_run(command) == with_fewer_facts
+
+
+def test_a_group_is_skipped_only_if_no_selected_stage_uses_it():
+    assert find_unused_facts(["access"]) == ALL_SKIPPABLE
+    assert find_unused_facts(["access", "prepare", "configure"]) == {Skippable.INSTALLED_PACKAGES}
+    assert not find_unused_facts(["access", "a new stage"])
