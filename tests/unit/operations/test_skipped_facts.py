@@ -12,13 +12,14 @@ from mesosctl.errors import ExitCode
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable, find_unused_facts
 from mesosctl.facts.network import LocalNameServer, NetworkFacts
+from mesosctl.inspection.check.all_checks import run_all_checks
 from mesosctl.tasks import STAGES
 from mesosctl.tasks.safety_checks.claims import list_bootstrap_claims
 from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.fake_workload import FakeWorkload
 from tests.unit.cli import command_line
 
-STAGE_NAMES = [stage.name for stage in STAGES if find_unused_facts([stage.name])]
+STAGE_NAMES = [f"stage:{stage.name}" for stage in STAGES if find_unused_facts([stage.name])]
 SELECTIONS = [
     *STAGE_NAMES,
     *sample_cases(",".join(Random(seed).sample([*STAGE_NAMES, "a1", "m1"], 3)) for seed in range(10)),
@@ -53,6 +54,10 @@ def hosts(cli, monkeypatch):
     return hosts
 
 
+def gather_all_facts(hosts, monkeypatch):
+    monkeypatch.setattr(run, "gather", lambda *arguments, skipped, **options: hosts._gather(*arguments, **options))
+
+
 def describe_dry_run(command):
     done = command_line.run(*command.split(), "--dry-run", "-v")
     return done.returncode, sorted(re.sub(r" +[\d.]+ ?m?s\b", "", done.stdout + done.stderr).splitlines())
@@ -67,11 +72,27 @@ def test_the_plan_and_the_refusals_equal_those_with_all_facts(hosts, monkeypatch
     with_fewer_facts = code, lines = describe_dry_run(command)
     assert code in (ExitCode.OK, ExitCode.CHANGES_PENDING, ExitCode.REFUSED), lines
 
-    monkeypatch.setattr(run, "gather", lambda *arguments, skipped, **options: hosts._gather(*arguments, **options))
+    gather_all_facts(hosts, monkeypatch)
     assert describe_dry_run(command) == with_fewer_facts
+
+
+def test_a_host_without_a_suitable_python_is_refused_as_with_all_facts(hosts, monkeypatch):
+    hosts["a1"].facts = replace(hosts["a1"].facts, os_version="10", pythons=())
+    with_fewer_facts = code, _ = describe_dry_run("bootstrap --limit configure")
+    assert code == ExitCode.REFUSED
+
+    gather_all_facts(hosts, monkeypatch)
+    assert describe_dry_run("bootstrap --limit configure") == with_fewer_facts
 
 
 def test_a_group_is_skipped_only_if_no_selected_stage_uses_it():
     assert find_unused_facts(["access"]) == ALL_SKIPPABLE
     assert find_unused_facts(["access", "prepare", "configure"]) == {Skippable.INSTALLED_PACKAGES}
     assert not find_unused_facts(["access", "a new stage"])
+
+
+def test_the_preflight_of_a_new_host_needs_no_skipped_fact(cli, hosts, monkeypatch):
+    hosts["a1"].facts = replace(hosts["a1"].facts, enabled=frozenset())
+    monkeypatch.setattr("mesosctl.operations.setup.preflight.run_all_checks", run_all_checks)
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    assert "a1" in cli("bootstrap --limit a1,access", ExitCode.REFUSED).err  # a fake host has no memory or disk
