@@ -150,8 +150,9 @@ def read(answer: PrintedValues) -> DockerFacts:
     value at its first space.
     """
     package, _, package_version = answer.first("docker_package").partition(" ")
-    # The padding leaves these values empty if the daemon did not respond.
-    live_restore, swarm, version = [*answer.first("docker_info").split(), "", "", ""][:3]
+    # A daemon whose containers cannot be listed counts as not responding. The padding then leaves the values empty.
+    state = "" if answer.first("docker_client_failed") else answer.first("docker_info")
+    live_restore, swarm, version = [*state.split(), "", "", ""][:3]
     settings = answer.all("docker_settings")
     info = _parse_object(answer.first("docker_report"))
     defaults = DockerFacts()

@@ -69,6 +69,19 @@ docker_recent_restart() {
 		sed "s/^/$n docker_exited /"
 }
 
+# docker_ask_socket: sets _said as `docker info` does below, for a third of its CPU time. It fails if the answer is not the
+# usual one, or if the client may use another socket. `check` and `doctor` always test the client.
+docker_ask_socket() {
+	[ "$deep" != 1 ] && [ "$_client" = docker ] && [ -S /var/run/docker.sock ] && locate docker && locate curl || return
+	[ -z "${DOCKER_HOST-}${DOCKER_CONTEXT-}${DOCKER_CONFIG-}" ] && [ ! -d ~/.docker/contexts ] || return
+
+	# shellcheck disable=SC2046 # a word for each field
+	set -- $(curl -q -sf -m 5 --noproxy '*' --unix-socket /var/run/docker.sock http://localhost/info |
+		grep -oE '"(ContainersRunning|ServerVersion|LocalNodeState|LiveRestoreEnabled)":[^,}]+' | tr '":' '  ')
+	[ $# = 8 ] && [ "$1 $3 $5 $7" = "ContainersRunning ServerVersion LocalNodeState LiveRestoreEnabled" ] || return
+	_said="$8 $6 $4 $2"
+}
+
 # docker_engine: the engine that is installed, and what a restart would do to its containers.
 docker_engine() {
 	_service=docker _client=docker _config=/etc/docker/daemon.json
@@ -111,7 +124,8 @@ docker_engine() {
 	esac
 	_config=${_named:-$_config}
 	note docker_config "$_config"
-	_said=$(timeout 10 "$_client" info --format '{{.LiveRestoreEnabled}} {{.Swarm.LocalNodeState}} {{.ServerVersion}} {{.ContainersRunning}}' 2>/dev/null) || return 0
+	docker_ask_socket ||
+		_said=$(timeout 10 "$_client" info --format '{{.LiveRestoreEnabled}} {{.Swarm.LocalNodeState}} {{.ServerVersion}} {{.ContainersRunning}}' 2>/dev/null) || return 0
 	note docker_info "${_said% *}"
 	if [ "$deep" = 1 ]; then
 		docker_recent_restart
@@ -126,7 +140,7 @@ docker_engine() {
 		;;
 	esac
 	case $_said in *\ 0) return 0 ;; esac
-	_running=$("$_client" ps --quiet 2>/dev/null)
+	_running=$("$_client" ps --quiet 2>/dev/null) || note docker_client_failed 1
 	# shellcheck disable=SC2086
 	[ -z "$_running" ] || "$_client" inspect --format "{{.Name}} $docker_task_id" $_running 2>/dev/null |
 		sed "s|^/|$n docker_container |"

@@ -13,11 +13,17 @@ mesos_kind() {
 
 # mesos_value LINES NAME…: sets _value to that of the line `NAME=VALUE` for the first name that has one.
 mesos_value() {
-	_lines=$nl$1$nl _value=
+	_lines=$1 _value='' _former_ifs=$IFS IFS=$nl
 	shift
+	set -f
+	# Cutting the text with ${_lines#*NAME=} would take quadratic time.
 	for _each; do
-		case $_lines in *"$nl$_each="*) _value=${_lines#*"$nl$_each="} _value=${_value%%"$nl"*} && return ;; esac
+		for _line in $_lines; do
+			case $_line in "$_each="*) _value=${_line#*=} && break 2 ;; esac
+		done
 	done
+	set +f
+	IFS=$_former_ifs
 }
 
 # mesos_started SERVICE: whether it may have run. Only a service that systemd has never started in this boot, although
