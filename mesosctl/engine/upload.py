@@ -73,6 +73,4 @@ def get_upload_path(archive: Archive) -> str:
 
 
 def _has_archive(archive: Archive, facts: Facts) -> bool:
-    is_uploaded = archive.sha256 in facts.uploads
-    is_unpacked = (archive.path, archive.sha256) in facts.releases and archive.path not in facts.incomplete_releases
-    return is_uploaded or is_unpacked
+    return archive.sha256 in facts.uploads or facts.has_complete_release(archive.path, archive.sha256)

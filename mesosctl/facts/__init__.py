@@ -238,6 +238,10 @@ class Facts:
         _, version = self.pythons[0]
         return version
 
+    def has_complete_release(self, path: str, sha256: str) -> bool:
+        """Return whether this archive is unpacked at `path`, and none of its files is missing."""
+        return (path, sha256) in self.releases and path not in self.incomplete_releases
+
 
 def make_typical_facts(family: str) -> Facts:
     """Return the facts of a typical host of a family (`debian` or `redhat`), to render files without a real host."""

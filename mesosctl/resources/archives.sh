@@ -1,13 +1,13 @@
 # Tarballs that the control machine has uploaded. A part of the prelude: see prelude.sh.
 
-# archive INDEX SUM PATH OWNER NOTIFY WARM_UP: unpacks the uploaded tarball. A file in PATH has the SUM of its content.
+# archive INDEX SUM PATH OWNER NOTIFY WARM_UP IS_COMPLETE: unpacks the uploaded tarball. A file in PATH has the SUM of its content.
 archive() {
 	_archive_sum=$2 _archive_path=$3 _archive_owner=$4 _archive_readers=$5 _archive_warm_up=$6
 	_archive_upload=$S/upload/$2 _archive_new=$3.mesosctl-new
 
 	_has=
 	[ ! -f "$_archive_path/.mesosctl-archive" ] || is_emptied "$_archive_path" || read -r _has <"$_archive_path/.mesosctl-archive"
-	if [ "$_has" = "$_archive_sum" ] && ! lacks_file "$_archive_path"; then
+	if [ "$_has" = "$_archive_sum" ] && { [ "$7" = 1 ] || ! lacks_file "$_archive_path"; }; then
 		[ -n "${only_restarts-}" ] || note_edits "$1" "$_archive_path"
 		say "$1" ok
 		return

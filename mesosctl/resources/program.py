@@ -709,7 +709,7 @@ def _(item: Archive, index: int) -> str:
     arguments = _quote_words(
         item.sha256, _require_safe_path(item.path), _format_owner(item), _format_notified(item), item.warm_up
     )
-    return f"archive {index} {arguments}"
+    return f"archive {index} {arguments} {int(item.is_complete)}"
 
 
 @_compile_revert.register

@@ -298,6 +298,8 @@ class Archive(Resource):
     group: str = "root"
     warm_up: str = ""
     """A shell command to run in the background after unpacking, in the new folder. A failure is ignored."""
+    is_complete: bool = False
+    """Whether the facts have shown that no unpacked file is missing, so that the host need not check that again."""
 
     @property
     def id(self) -> str:

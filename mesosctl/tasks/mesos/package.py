@@ -242,7 +242,7 @@ def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...
     # The host compiles the code in the background, while mesosctl continues with its next steps. Uploading bytecode
     # instead would make the release depend on the Python of the machine that runs mesosctl.
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
-    archive = replace(archive, warm_up=precompile)
+    archive = replace(archive, warm_up=precompile, is_complete=facts.has_complete_release(archive.path, archive.sha256))
 
     if installed and installed.missing_file and installed.name == bundle.name:
         # The symlink stays as it is, but a service may have failed to load the missing file.
