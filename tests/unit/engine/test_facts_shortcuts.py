@@ -1,4 +1,4 @@
-"""The facts' cheap ways around `dpkg-query` and `sshd -T` give the answers that these would give."""
+"""The facts' cheap ways around `dpkg-query`, `docker info` and `sshd -T` give the answers that these would give."""
 
 import subprocess
 from importlib.resources import files
@@ -59,3 +59,34 @@ def test_sshd_is_asked_if_its_configuration_may_move_the_keys(
 
 def sh(script: str) -> str:
     return subprocess.run(["dash", "-c", script], capture_output=True, text=True, check=True).stdout
+
+
+INFO = '{"ContainersRunning":3,"ServerVersion":"27.1","Swarm":{"LocalNodeState":"inactive"},"LiveRestoreEnabled":true}'
+
+
+@pytest.mark.parametrize(
+    ("info", "setup", "expected"),
+    [
+        (INFO, "", "true inactive 27.1 3"),
+        (INFO.replace("inactive", ""), "", "client"),
+        (INFO[:60], "", "client"),
+        ("", "", "client"),
+        (INFO, "deep=1", "client"),
+        (INFO, "DOCKER_HOST=unix:///other", "client"),
+        (INFO, "mkdir -p ~/.docker/contexts", "client"),
+    ],
+)
+def test_the_client_of_docker_is_asked_unless_its_socket_gives_the_usual_answer(
+    info: str, setup: str, expected: str, tmp_path: Path
+) -> None:
+    functions = files("mesosctl.facts").joinpath("docker.sh").read_text().partition("# docker_engine:")[0]
+    script = f"""
+        {functions.replace("-S /var/run/docker.sock", "-d /")}
+        locate() {{ :; }}
+        curl() {{ echo '{info}'; }}
+        HOME={tmp_path} DOCKER_HOST= DOCKER_CONTEXT= DOCKER_CONFIG= _client=docker
+        {setup}
+        docker_ask_socket || _said=client
+        printf %s "$_said"
+    """
+    assert sh(script) == expected
