@@ -15,7 +15,7 @@ from tests.bench import client
 from tests.bench.budgets import Cost, counting
 from tests.bench.targets import Targets, inventory, is_possible
 
-BUDGET = Cost(processes=36, sessions=1, round_trips=2, sent=100_000)
+BUDGET = Cost(processes=30, sessions=1, round_trips=2, sent=88_000)
 """Of an agent that has nothing to change."""
 
 
