@@ -147,6 +147,7 @@ class RecordedHost:
     def sh(self, program: str) -> str:
         assert STATE_DIR in program, "it would use this machine's own notes"
         program = program.replace(STATE_DIR, str(self.notes))
+        program = f"sync() {{ :; }}\n{program}"  # the real one waits for all writes of this machine
         done = subprocess.run(["sh"], input=program, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout

@@ -102,8 +102,9 @@ def test_the_file_and_the_records_of_0_8_need_no_change(is_created):
 
 def test_no_advice_to_restart_docker_is_silent_about_its_containers():
     advice = re.compile(r'^.*"[^"\n]*(?<!not )\brestart Docker\b.*$', re.MULTILINE)
-    sources = Path(mesosctl.__file__).parent.rglob("*.py")
-    lines = [line for path in sources for line in advice.findall(path.read_text()) if '"""' not in line]
+    sources = [path.read_text() for path in Path(mesosctl.__file__).parent.rglob("*.py")]
+    candidates = [text for text in sources if "restart Docker" in text]  # the pattern is slow
+    lines = [line for text in candidates for line in advice.findall(text) if '"""' not in line]
     lines = [line for line in lines if "Purpose(" not in line]  # a plan announces a restart, and advises none
     assert len(lines) >= 3
     assert [line for line in lines if "drain" not in line] == []
