@@ -259,6 +259,18 @@ def test_no_dialog_guesses_a_number(page: Page, marathon: Marathon) -> None:
     assert_refused("Scale group", "0,5", "write decimals with a point")
 
 
+def test_advice_shows_what_to_type_as_code(page: Page) -> None:
+    button(page, "New application").first.click()
+    dialog(page).get_by_role("tab", name="JSON").click()
+    volume = {"containerPath": f"/{MARKUP}", "mode": "RW", "persistent": {"size": 10}}
+    definition = {"id": "/advised", **SLEEP, "container": {"type": "MESOS", "volumes": [volume]}}
+    dialog(page).get_by_role("textbox", name="Definition as JSON").fill(json.dumps(definition))
+    button(dialog(page), "Review").click()
+
+    expect(dialog(page).locator("code", has_text=f"containerPath: {MARKUP}")).to_be_visible()
+    expect(dialog(page)).not_to_contain_text("`")
+
+
 def test_a_misspelt_field_is_found_before_the_app_is_deployed(page: Page, marathon: Marathon) -> None:
     button(page, "New application").first.click()
     dialog(page).get_by_role("tab", name="JSON").click()

@@ -13,6 +13,12 @@ export function h(tag, attributes = {}, ...children) {
   return element;
 }
 
+/** Children for `h` that show a server's message, with the parts between backticks as code. */
+export function withCode(message) {
+  // The pattern's group puts the quoted parts at the odd positions.
+  return message.split(/`([^`\n]+)`/).map((part, index) => (index % 2 ? h("code", {}, part) : part));
+}
+
 /** A path with a query: an object, or a list of pairs. */
 export function address(path, query = {}) {
   const parameters = new URLSearchParams(query).toString();

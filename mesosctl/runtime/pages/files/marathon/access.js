@@ -1,6 +1,6 @@
 // How to reach an app or a pod, what it keeps, and its warnings: Marathon's overview.
 
-import { counted, facts, h, megabytes } from "../ui.js";
+import { counted, facts, h, megabytes, withCode } from "../ui.js";
 import { outward, sentence, status } from "./parts.js";
 
 const SHOWN_VOLUMES = 10;
@@ -21,7 +21,7 @@ function urlLine(url) {
   const isMinor = !url.required && !url.hostName && url.reason !== "port-in-use";
   const pill = url.state === "not-served" && (isMinor || url.reason === "no-tasks") ? h("span", { class: "state off" }, STATES[url.state]) : status(STATES[url.state] ?? url.state);
   const remarks = [url.message, url.public || url.state === "not-served" ? null : "internal networks only"].filter(Boolean).join("; ");
-  return h("div", {}, url.url ? urlLink(url) : `Port with the index ${url.portIndex}`, " ", pill, remarks ? h("small", { class: "quiet" }, ` ${remarks}`) : null);
+  return h("div", {}, url.url ? urlLink(url) : `Port with the index ${url.portIndex}`, " ", pill, remarks ? h("small", { class: "quiet" }, " ", withCode(remarks)) : null);
 }
 
 const lines = (texts) => texts.map((text) => h("div", {}, h("code", {}, text)));
@@ -49,5 +49,5 @@ export function warnings({ overview: { warnings: all } }) {
   if (!all.length) return null;
   return h("section", { class: "card wait", "aria-label": "Warnings" },
     h("h3", {}, counted(all.length, "warning")),
-    h("ul", { class: "findings" }, all.map(({ message, fix }) => h("li", {}, sentence(message), fix ? h("span", { class: "quiet" }, `; ${fix}`) : null))));
+    h("ul", { class: "findings" }, all.map(({ message, fix }) => h("li", {}, withCode(sentence(message)), fix ? h("span", { class: "quiet" }, "; ", withCode(fix)) : null))));
 }

@@ -1,6 +1,6 @@
 // The applications and pods: problems first, then the groups as folders, or what matches the search and the filters.
 
-import { counted, h, megabytes, number, table } from "../ui.js";
+import { counted, h, megabytes, number, table, withCode } from "../ui.js";
 import { mainUrl, shortUrl } from "./access.js";
 import { createGroup, destroyGroup, scaleGroup } from "./actions.js";
 import { below, groupLink, linkTo, name, parent, read } from "./api.js";
@@ -83,7 +83,7 @@ function problems(rows) {
   const hidden = troubled.length - MAX_PROBLEMS;
   return h("section", { class: "card bad problems", "aria-label": "Problems" },
     h("h3", {}, counted(troubled.length, "problem")),
-    h("ul", {}, troubled.slice(0, MAX_PROBLEMS).map((row) => h("li", {}, h("a", { href: linkTo(row) }, h("span", {}, status(row.status)), h("strong", {}, row.id), h("span", {}, sentence(row.message)))))),
+    h("ul", {}, troubled.slice(0, MAX_PROBLEMS).map((row) => h("li", {}, h("a", { href: linkTo(row) }, h("span", {}, status(row.status)), h("strong", {}, row.id), h("span", {}, withCode(sentence(row.message))))))),
     hidden > 0 ? h("p", { class: "quiet" }, `Choose a status below to see the other ${number(hidden)}.`) : null);
 }
 
@@ -121,7 +121,7 @@ const named = (row, text) => [h("a", { href: linkTo(row) }, text), row.kind === 
 /** The matches below a group: apps and pods with their path from the group and their cause, and then jobs. */
 function results(app, rows, jobs, group) {
   if (!rows.length && !jobs.length) return h("p", { class: "quiet" }, "No apps, pods or jobs match.");
-  const title = (row) => [named(row, row.id.slice(group === "/" ? 1 : group.length + 1)), row.message ? h("div", { class: "quiet" }, sentence(row.message)) : null];
+  const title = (row) => [named(row, row.id.slice(group === "/" ? 1 : group.length + 1)), row.message ? h("div", { class: "quiet" }, withCode(sentence(row.message))) : null];
   return [rows.length ? table(app, "apps", columns(title), rows) : null, jobs.length ? drawFoundJobs(app, jobs) : null];
 }
 

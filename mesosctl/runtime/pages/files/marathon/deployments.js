@@ -1,6 +1,6 @@
 // Deployments in progress: new and old instances, what they wait for, and buttons to roll back or stop them.
 
-import { ago, counted, h, number } from "../ui.js";
+import { ago, counted, h, number, withCode } from "../ui.js";
 import { rollBack, stop } from "./actions.js";
 import { linkTo, read, to } from "./api.js";
 import { mayChange } from "./login.js";
@@ -62,7 +62,7 @@ function card(app, { apps, stuck, ...deployment }) {
     h("div", { class: "head" },
       h("h3", {}, only ? h("a", { href: linkTo(only) }, only.id) : ids.length > MAX_APPS ? counted(ids.length, "app") : ids.join(", "), " ", status(stuck ? "stuck" : "deploying")),
       deploymentTools(app, deployment, stuck)),
-    apps.slice(0, MAX_APPS).map((each) => [h("p", {}, only ? null : [h("a", { href: linkTo(each) }, each.id), ": "], sentence(each.deploying.reason)), progress(each)]),
+    apps.slice(0, MAX_APPS).map((each) => [h("p", {}, only ? null : [h("a", { href: linkTo(each) }, each.id), ": "], withCode(sentence(each.deploying.reason))), progress(each)]),
     h("details", { "data-key": `steps-${deployment.id}`, open: !apps.length },
       h("summary", { class: "quiet" }, `Step ${number(deployment.currentStep)} of ${number(deployment.totalSteps)}, started `, ago(seconds(deployment.version))),
       h("ol", { class: "steps" }, deployment.steps.map((one, index) => step(deployment, one, index))),

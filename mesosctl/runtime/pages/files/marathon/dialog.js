@@ -1,6 +1,6 @@
 // Dialogs: confirmations, with a name to type if the action cannot be undone, and Marathon's errors.
 
-import { h } from "../ui.js";
+import { h, withCode } from "../ui.js";
 import { plain, Refused } from "./api.js";
 
 /** What `act` returns to keep the dialog open for another step. */
@@ -60,7 +60,7 @@ export function show({ title, body, label, act, kind = "primary", size = "", rea
     } catch (error) {
       force = error instanceof Refused && error.deployments.length > 0;
       if (force) complain(`Deployment ${error.deployments.join(", ")} is in progress. Wait for it to finish, or force this change to replace it.`);
-      else if (!wrong(error, complain)) complain(worded(error));
+      else if (!wrong(error, complain)) complain(...withCode(worded(error)));
     }
     check();
     if (force) submit.focus();

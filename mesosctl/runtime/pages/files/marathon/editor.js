@@ -1,7 +1,7 @@
 // Create and edit an app, by the form or as JSON: two views of one definition. A pod is edited as JSON.
 // Nothing is sent before the user has seen Marathon's verdict.
 
-import { h } from "../ui.js";
+import { h, withCode } from "../ui.js";
 import { appPath, change, plain, podPath, read, Refused, to, withRollback } from "./api.js";
 import { show, STAY } from "./dialog.js";
 import { diff } from "./diff.js";
@@ -122,7 +122,7 @@ function editor(app, kind, shown, group, draft = null) {
   /** Each of Marathon's details at its field; in the JSON all of them, to be gone to. */
   function complain() {
     const left = asForm ? place(form.root, details) : [];
-    found.replaceChildren(...details.map((each) => h("li", {}, h("button", { type: "button", class: "plain", click: () => go(each.path) }, each.path), `: ${each.errors.map(plain).join("; ")}`)));
+    found.replaceChildren(...details.map((each) => h("li", {}, h("button", { type: "button", class: "plain", click: () => go(each.path) }, each.path), ": ", withCode(each.errors.map(plain).join("; ")))));
     return left;
   }
 
@@ -149,7 +149,8 @@ function editor(app, kind, shown, group, draft = null) {
     const left = complain();
     const here = asForm ? details.length > left.length : details.length > 0;
     if (!here) return false;
-    say([asForm ? askToCorrect(details.length) : "Please correct the definition.", ...left.map((each) => `${each.path}: ${each.errors.map(plain).join("; ")}`)].join("\n"));
+    const lines = [asForm ? askToCorrect(details.length) : "Please correct the definition.", ...left.map((each) => `${each.path}: ${each.errors.map(plain).join("; ")}`)];
+    say(...withCode(lines.join("\n")));
     panel.querySelector("[aria-invalid]:not(:disabled), .wrong ~ input, .row:has(> .wrong) input")?.focus();
     return true;
   }

@@ -1,7 +1,7 @@
 // Form fields for a definition. They read and set values by the paths in Marathon's errors, such as
 // `/container/docker/image` or `/healthChecks(0)/path`.
 
-import { h } from "../ui.js";
+import { h, withCode } from "../ui.js";
 import { plain } from "./api.js";
 import { createNumberInput, createTextInput, parseNumber } from "./inputs.js";
 
@@ -180,7 +180,7 @@ export function mark(place, messages) {
   }
   if (!messages.length) return;
   made += 1;
-  const said = h("p", { class: "wrong", id: `wrong-${made}` }, messages.map(plain).join("; "));
+  const said = h("p", { class: "wrong", id: `wrong-${made}` }, withCode(messages.map(plain).join("; ")));
   place.append(said);
   for (const input of inputs) {
     input.setAttribute("aria-invalid", "true");

@@ -1,6 +1,6 @@
 // Instances that wait to be started, and what the last offers lacked.
 
-import { ago, counted, h, megabytes, number, table } from "../ui.js";
+import { ago, counted, h, megabytes, number, table, withCode } from "../ui.js";
 import { linkTo, read } from "./api.js";
 import { seconds, sentence, status } from "./parts.js";
 
@@ -59,7 +59,7 @@ export const queue = {
       h("div", { class: "head" },
         h("h3", {}, h("a", { href: linkTo(diagnosis) }, diagnosis.id), " ", status(diagnosis.status)),
         h("span", { class: "quiet" }, `${counted(item.count, "instance")}, queued `, ago(seconds(item.since)))),
-      h("p", {}, sentence(diagnosis.message ?? "waiting for the next offer")),
+      h("p", {}, withCode(sentence(diagnosis.message ?? "waiting for the next offer"))),
       obstacles(app, diagnosis, item))) : h("p", { class: "empty" }, "Nothing is waiting."),
   ],
 };

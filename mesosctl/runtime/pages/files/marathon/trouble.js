@@ -1,6 +1,6 @@
 // What is wrong with an app or a pod, and how its deployment is going: Marathon's diagnosis, with the evidence.
 
-import { ago, h } from "../ui.js";
+import { ago, h, withCode } from "../ui.js";
 import { resetDelay } from "./actions.js";
 import { linkTo, read, versionsPath } from "./api.js";
 import { deploymentTools, progress } from "./deployments.js";
@@ -83,8 +83,8 @@ function failedRelease(app, subject) {
       h("div", { class: "tools" },
         h("a", { href: linkTo(subject, "configuration", { against: release.version }) }, "Compare"),
         mayChange(id) ? button("Edit the failed definition", "edit-failed", () => openFailedDefinition(app, subject)) : null)),
-    h("p", {}, `Reason: ${release.failedApp} ${release.reason}`),
-    fix ? h("p", { class: "quiet" }, `${sentence(fix)}.`) : null,
+    h("p", {}, withCode(`Reason: ${release.failedApp} ${release.reason}`)),
+    fix ? h("p", { class: "quiet" }, withCode(`${sentence(fix)}.`)) : null,
     taskId && output?.taskId === taskId ? outputFigures(subject, taskId, `of the failed instance on ${host}`) : null);
 }
 
@@ -105,12 +105,12 @@ function problem(app, subject) {
   const previous = previousVersion(events);
   return h("section", { class: `card problem ${tone(name)}`, "aria-label": "Problem" },
     h("div", { class: "head" },
-      h("h3", {}, sentence(message)),
+      h("h3", {}, withCode(sentence(message))),
       h("div", { class: "tools" },
         unhealthy ? h("a", { href: linkTo(subject, "logs", { instance: unhealthy.taskId }) }, "Logs of the unhealthy instance") : null,
         previous ? h("a", { href: linkTo(subject, "configuration", { against: previous }) }, "What changed?") : null,
         failing?.nextStartSeconds && mayChange(id) ? button("Start now", "start-now", () => resetDelay(app, id)) : null)),
-    fix ? h("p", { class: "quiet" }, `${sentence(fix)}.`) : null,
+    fix ? h("p", { class: "quiet" }, withCode(`${sentence(fix)}.`)) : null,
     failing ? crashOutput(subject) : null,
     obstacles(app, diagnosis, { lastUnusedOffers: evidence.offers }));
 }
@@ -125,7 +125,7 @@ function rollout(app, { diagnosis, evidence: { deployment }, events }) {
       deployment ? deploymentTools(app, deployment, deploying.stuck) : null),
     change?.deployment === deploying.id ? h("p", {}, sentence(change.message), h("span", { class: "quiet" }, change.by ? ` by ${change.by}, ` : ", ", ago(seconds(change.time)))) : null,
     progress(diagnosis),
-    deploying.reason === diagnosis.message ? null : h("p", { class: "quiet" }, sentence(deploying.reason)));
+    deploying.reason === diagnosis.message ? null : h("p", { class: "quiet" }, withCode(sentence(deploying.reason))));
 }
 
 /** `subject` has the `evidence` of `loadEvidence`, and its `events`. */

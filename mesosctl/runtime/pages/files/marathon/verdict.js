@@ -1,6 +1,6 @@
 // Marathon's verdict on a change, before anything is changed: refusals, probable mistakes, warnings and consequences.
 
-import { counted, facts, h, number } from "../ui.js";
+import { counted, facts, h, number, withCode } from "../ui.js";
 import { change, Refused } from "./api.js";
 import { sentence } from "./parts.js";
 
@@ -21,7 +21,7 @@ export async function judge(wanted) {
 const advice = ({ message, fix }) => (fix ? `${message}; ${fix}` : message);
 
 const findings = (list) => h("ul", { class: "findings" }, list.map((finding) =>
-  h("li", {}, finding.field === "/" ? sentence(advice(finding)) : [h("code", {}, finding.field), ` ${advice(finding)}`])));
+  h("li", {}, finding.field === "/" ? withCode(sentence(advice(finding))) : [h("code", {}, finding.field), " ", withCode(advice(finding))])));
 
 /** What happens to the instances. */
 function action({ action: name, instancesBefore: before = 0, instancesAfter: after = 0, restarts = 0 }) {
