@@ -129,3 +129,29 @@ def test_the_end_of_a_container_is_marked(tmp_path: Path) -> None:
     mark_ended(str(tmp_path))
     assert tmp_path.stat().st_mtime > 1e9
     mark_ended(str(tmp_path / "gone"))
+
+
+@pytest.mark.parametrize(
+    ("recent", "deleted"),
+    [
+        ("f/executors/e/runs/recent", "f/executors/e/runs/old"),
+        ("f/executors/other/runs/recent", "f/executors/e"),
+        ("other/executors/e/runs/recent", "f"),
+    ],
+)
+@pytest.mark.parametrize("agent_id", [AGENT_ID.value, "former"])
+def test_a_remaining_sandbox_keeps_its_checkpoint(tmp_path: Path, agent_id: str, recent: str, deleted: str) -> None:
+    bench = first_agent(tmp_path)
+    sandboxes, checkpoints = (root / "slaves" / agent_id / "frameworks" for root in (tmp_path, tmp_path / META))
+    for run, age in {"f/executors/e/runs/old": WEEK + 60, recent: 60}.items():
+        create_sandbox(str(sandboxes / run), None)
+        os.utime(sandboxes / run, (bench.clock.now() - age,) * 2)
+        (checkpoints / run).mkdir(parents=True)
+
+    asyncio.run(SandboxGc(str(tmp_path), WEEK, bench.clock, bench.agent.registry, Disk(tmp_path)).expire())
+
+    assert (sandboxes / recent).exists()
+    assert (checkpoints / recent).exists()
+    assert not (sandboxes / deleted).exists()
+    # The checkpoint of a former id is deleted as a whole, with its last sandbox.
+    assert (checkpoints / deleted).exists() is (agent_id == "former")

@@ -533,3 +533,80 @@ def test_only_permitted_operators_see_and_change_the_trash(tmp_path: Path) -> No
         "destroy_volumes": [{"principals": guest, "creator_principals": {"type": "NONE"}}],
     }
     with_routes(tmp_path, check, parse_acls(json.dumps(lists)))
+
+
+def test_a_new_import_leaves_that_of_another_volume_alone(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    host.checkpoint("one", "two")
+    host.keeper.trash.begin_import(host.volume("one")).inbox.joinpath("half").write_text("4")
+    host.keeper.trash.begin_import(host.volume("two"))
+    host.sweep()
+    assert "half" in host.leftovers()
+
+
+def test_the_latest_claim_wins_and_the_other_entry_stays_in_the_trash(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    for entry in (host.destroyed("db#data#1"), host.destroyed("db#data#2", {"a": "newer"})):
+        host.keeper.trash.claim(entry, "db#data#")
+
+    host.restart()
+    host.checkpoint("db#data#3")
+    assert (files_in(host.path("db#data#3")), host.trash()) == ({"a": "newer"}, [DATA])
+
+
+@pytest.mark.parametrize("kind", ["path", "mount"])
+def test_a_claimed_entry_waits_for_a_volume_on_its_own_disk(tmp_path: Path, kind: str) -> None:
+    host = Host(tmp_path, kind)
+    host.keeper.trash.claim(host.destroyed(), "db#data#")
+    host.source = None
+    host.checkpoint("db#data#2")
+    assert (list(host.path("db#data#2").iterdir()), host.trash()) == ([], [DATA])
+
+
+def test_a_link_in_place_of_a_trash_folder_is_not_followed(tmp_path: Path) -> None:
+    host = Host(tmp_path, "mount")
+    host.checkpoint("db")
+    host.write("db")
+    entry = host.keeper.trash.record_destruction(host.volume("db"), WEEK)
+    elsewhere = tmp_path / "elsewhere"
+    elsewhere.mkdir()
+    entry.path.symlink_to(elsewhere)
+
+    with pytest.raises(NotADirectoryError, match="that this agent created"):
+        host.keeper.trash.move_to_trash(entry)
+    assert (files_in(host.path("db")), files_in(elsewhere)) == (DATA, {})
+
+
+@pytest.mark.parametrize("id", [".", "..", "../db"])
+def test_an_id_that_leads_to_other_volumes_is_set_aside_and_deletes_nothing(tmp_path: Path, id: str) -> None:
+    host = Host(tmp_path, retention=0)
+    host.checkpoint("db")
+    host.write("db")
+    host.checkpoint("db", id)
+    assert "valid name" in host.unusable[0].reason
+
+    host.checkpoint("db")
+    assert files_in(host.path("db")) == DATA
+
+
+def test_an_unfinished_import_cannot_be_claimed(tmp_path: Path) -> None:
+    async def check(routes: Routes) -> None:
+        _, received = await routes.ask("/trash/receive", {"volume": "two"})
+        assert await routes.restore(entry=received["entry"], volume="", claim="db#") == 409
+
+    with_routes(tmp_path, check)
+
+
+@pytest.mark.parametrize("kind", ["path", "mount"])
+def test_an_entry_of_another_disk_does_not_replace_a_volume(tmp_path: Path, kind: str) -> None:
+    async def check(routes: Routes) -> None:
+        host, other = routes.host, Host(tmp_path / "other", kind)
+        other.checkpoint("far")
+        other.write("far")
+        entry = host.keeper.trash.record_destruction(other.volume("far"), WEEK)
+        host.keeper.trash.move_to_trash(entry)
+
+        assert await routes.restore(entry=entry.id, replace=True) == 409
+        assert (files_in(host.path("two")), files_in(entry.path)) == ({"a": "newer"}, DATA)
+
+    with_routes(tmp_path, check)

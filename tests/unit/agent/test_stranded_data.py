@@ -145,3 +145,30 @@ def test_no_task_starts_on_an_unfinished_copy(disk):
             disk.launch()
     disk.launch()
     assert disk.files() == {"rows": "sandbox0"}
+
+
+@pytest.mark.usefixtures("other_file_system")
+def test_a_volume_that_got_data_since_the_rescue_is_not_overwritten_by_the_copy(disk):
+    disk.ran()
+    disk.start_agent()
+    (disk.volume / "rows").write_text("own")
+
+    with pytest.raises(OSError, match="is not empty"):
+        disk.launch()
+    (rescued,) = (disk.work_dir / stranded_data.RESCUED).rglob("rows")
+    assert (disk.files(), rescued.read_text()) == ({"rows": "own"}, "sandbox0")
+
+
+def test_a_directory_that_becomes_a_link_during_the_rescue_is_dropped_without_its_target(disk, monkeypatch):
+    mounted, elsewhere = disk.ran(), disk.work_dir / "elsewhere"
+
+    def replace_by_link_and_rename(source, target):
+        os.rename(mounted, elsewhere)
+        mounted.symlink_to(elsewhere)
+        os.rename(source, target)
+
+    monkeypatch.setattr(Path, "rename", replace_by_link_and_rename)
+    disk.start_agent()
+
+    assert (disk.files(), disk.volume.is_symlink(), os.listdir(elsewhere)) == ({}, False, ["rows"])
+    assert not any(path.is_symlink() for path in disk.work_dir.rglob("*"))

@@ -162,3 +162,15 @@ def test_changes_and_a_bounded_number_of_refusals_are_logged(caplog: pytest.LogC
     assert list(change.values())[1:] == ["master", "ops", "127.0.0.1", "POST", "/kind/\x1b[2J\n", "done"]
     assert "hushhush" not in caplog.text
     assert "\x1b[2J" not in "".join(caplog.messages)
+
+
+def test_a_full_cache_turns_no_wrong_password_into_a_right_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(logins, "is_slow", lambda hashed: True)
+    monkeypatch.setattr(logins, "_MAX_CACHED_RESULTS", 4)
+    passwords = ["pw", "a", "b", "c", "d", "c", "b", "a", "pw"]
+
+    async def scenario() -> list[str]:
+        async with server(Logins(write(tmp_path / "logins", LoginEntry("ann", "read", hashes=(FAST,))))) as session:
+            return [password for password in passwords if await kind_of(session, "ann", password)]
+
+    assert asyncio.run(scenario()) == ["pw", "pw"]
