@@ -50,28 +50,28 @@ class Cost:
 
 CLUSTER = {
     ("bootstrap", "--yes"): (
-        Cost(processes=214, sessions=1, round_trips=4, sent=136_000),
-        Cost(processes=107, sessions=1, round_trips=3, sent=126_000),
+        Cost(processes=214, sessions=1, round_trips=4, sent=134_000),
+        Cost(processes=107, sessions=1, round_trips=3, sent=124_000),
     ),
     ("plan",): (
-        Cost(processes=172, sessions=1, round_trips=2, sent=125_000),
-        Cost(processes=103, sessions=1, round_trips=2, sent=118_000),
+        Cost(processes=172, sessions=1, round_trips=2, sent=124_000),
+        Cost(processes=103, sessions=1, round_trips=2, sent=117_000),
     ),
     ("start-cluster",): (
-        Cost(processes=356, sessions=1, round_trips=5, sent=97_000),
-        Cost(processes=123, sessions=1, round_trips=4, sent=85_000),
+        Cost(processes=349, sessions=1, round_trips=5, sent=83_000),
+        Cost(processes=116, sessions=1, round_trips=4, sent=71_000),
     ),
     ("status",): (
         Cost(processes=181, sessions=1, round_trips=1, sent=18_000),
         Cost(processes=63, sessions=1, round_trips=1, sent=11_000),
     ),
     ("doctor",): (
-        Cost(processes=517, sessions=1, round_trips=8, sent=163_000),
+        Cost(processes=507, sessions=1, round_trips=8, sent=148_000),
         Cost(processes=227, sessions=1, round_trips=6, sent=95_000),
     ),
     ("verify",): (
-        Cost(processes=759, sessions=1, round_trips=8, sent=266_000),
-        Cost(processes=348, sessions=1, round_trips=5, sent=140_000),
+        Cost(processes=659, sessions=1, round_trips=7, sent=198_000),
+        Cost(processes=347, sessions=1, round_trips=5, sent=131_000),
     ),
 }
 """The costs of a server with all roles and of an agent, measured in a secured cluster that needs no change."""
