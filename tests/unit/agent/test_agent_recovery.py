@@ -662,3 +662,24 @@ def test_a_damaged_checkpoint_is_counted_before_the_agent_has_an_id(tmp_path: Pa
     (tmp_path / META / RESOURCES).parent.mkdir(parents=True)
     (tmp_path / META / RESOURCES).write_text("{")
     assert read_checkpoints(str(tmp_path), strict=False, boot_id="b").errors == 1
+
+
+def test_rotated_journals_are_deleted_without_losing_a_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(journal_module, "_ROTATE_BYTES", 100)
+    monkeypatch.setattr(journal_module, "_WRITE_DELAY_SECONDS", 0)
+    syncs: list[None] = []
+    monkeypatch.setattr("os.sync", lambda: syncs.append(None))
+    written: dict[str, bytes] = {}
+
+    async def use(journal: Journal) -> None:
+        # The disk is flushed before each deletion, and the next rotation waits for that deletion.
+        while len(syncs) < 3:
+            name = f"tasks/{len(written)}"
+            written[name] = name.encode()
+            journal.put(name, written[name])
+            await asyncio.sleep(0.001)
+
+    run_journal(tmp_path, use)
+    folder = tmp_path / META / "slaves" / "A"
+    replay_journal(folder)
+    assert files(folder) == written

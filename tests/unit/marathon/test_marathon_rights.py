@@ -13,10 +13,13 @@ import aiohttp
 import msgspec
 import pytest
 from aiohttp import web
+from aiohttp.test_utils import make_mocked_request
 
+from mesosctl.runtime.http.logins import set_login
 from mesosctl.runtime.marathon.api import paths, rights, unprivileged
 from mesosctl.runtime.marathon.api.server import create_application
-from mesosctl.shared.marathon_model import App, parse_app, parse_pod
+from mesosctl.shared.logins import LoginEntry
+from mesosctl.shared.marathon_model import App, Group, parse_app, parse_pod
 from tests.helpers.runtime.marathon_api import Api, serving
 from tests.unit.marathon.logins import CONFINED, KINDS, SECRET, VOLUME, Run, app, ask, docker, flags, header, pod, run
 
@@ -175,6 +178,18 @@ def test_deploy_changes_nothing_outside_its_groups(run: Run) -> None:
     run(test)
 
 
+def test_deploy_neither_adds_nor_removes_an_empty_group_of_others() -> None:
+    request = make_mocked_request("PUT", "/v2/groups")
+    set_login(request, LoginEntry("ci", "deploy", ("/shop",)))
+    empty = Group(id="/")
+    with_own, with_foreign = (Group(id="/", groups={id: Group(id=id)}) for id in ("/shop", "/bank"))
+
+    rights.require_own_changes(request, empty, with_own)
+    for old, new in ((empty, with_foreign), (with_foreign, empty)):
+        with pytest.raises(rights.ForbiddenChange):
+            rights.require_own_changes(request, old, new)
+
+
 def test_deploy_has_the_whole_life_of_its_own_apps(run: Run) -> None:
     async def test(api: Api) -> None:
         first = (await ask(api, "deploy", "POST", "/v2/apps", app("/teams/a/web"))).json["deployments"][0]["id"]
@@ -235,6 +250,10 @@ def test_deploy_may_scale_a_privileged_app_but_neither_edit_it_nor_bring_it_back
         (pod("/a", user="root"), "/containers(0)/user"),
         (pod("/a") | {"user": "root"}, "/containers(0)/user"),
         (pod("/a", [{"name": "v", "host": "/"}]), "/volumes(0)/host"),
+        (
+            pod("/a", [{"name": "v"}], volumeMounts=[{"name": "v", "mountPath": "link/v"}]),
+            "/containers(0)/volumeMounts(0)/mountPath",
+        ),
         (pod("/a", environment={"MESOS_X": "1"}), "/containers(0)/environment(MESOS_X)"),
         (app("/a", env={"PYTHONUNBUFFERED": "1"}, executor="//cmd", container={"volumes": [VOLUME]}), None),
         (app("/a", healthChecks=[{"protocol": "COMMAND", "command": {"value": "true"}}]), None),

@@ -186,6 +186,23 @@ def test_a_driver_needs_the_login_of_a_framework_for_as_long_as_it_is_registered
     run(scenario, credentials={"fw": ("geheim",), "ann": ("geheim",)}, logins=logins)
 
 
+@pytest.mark.parametrize("principal", [None, "other"])
+def test_only_its_own_principal_tears_a_framework_down(principal: str | None, caplog: pytest.LogCaptureFixture) -> None:
+    async def scenario(running: Running) -> None:
+        async with native_driver(port(running)) as owner, native_driver(port(running)) as stranger:
+            await owner.log_in("fw", "geheim")
+            framework_id = await owner.register()
+            if principal:
+                assert await stranger.log_in(principal, "geheim") == "AuthenticationCompletedMessage"
+
+            stranger.framework_id = framework_id
+            stranger.call("TEARDOWN")
+            await eventually_async(lambda: "The sender has not logged in" in caplog.text)
+            assert framework_id.value in running.server.master.state.frameworks
+
+    run(scenario, credentials={"fw": ("geheim",), "other": ("geheim",)})
+
+
 def test_a_login_that_is_given_up() -> None:
     """The driver starts again if it gets no answer."""
 

@@ -15,7 +15,7 @@ from mesosctl.resources.types import Service
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins, verify_password
 from tests.helpers.toolkit.fake_hosts import FakeHosts
-from tests.unit.cli.command_line import PHRASE
+from tests.unit.cli.command_line import INVENTORY, PHRASE
 
 FOLDER = "file /usr/local/etc/mesos"
 STORE = Path("state/demo/users.json")
@@ -106,6 +106,28 @@ def test_users_are_refused_where_nothing_enforces_them(mesosctl, hosts):
     assert "upgrade" in mesosctl("user add ann --level read", 4)["error"]["fix"]
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "distribution: clusterd\n")
     assert "bundled runtime" in mesosctl("user add ann --level read", 4)["error"]["message"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "reason"),
+    [
+        ("", "is not secured"),
+        ("secure: true\nmesos: {agent: {flags: {switch_user: false}}}\n", "every task runs as root on a1"),
+        ("secure: true\nmarathon: {flags: {logins: /etc/logins.json}}\n", "sets the flag `logins` itself"),
+    ],
+)
+def test_a_user_is_refused_if_the_inventory_would_defeat_the_level(mesosctl, hosts, settings, reason):
+    Path("inventory.yaml").write_text(INVENTORY + settings)
+    assert reason in mesosctl("user add ci --level deploy --group /shop", 4)["error"]["message"]
+    assert not STORE.exists()
+    assert not hosts.written
+
+
+@pytest.mark.parametrize("password", ["", "short", "correct horse\nbattery staple"])
+def test_a_chosen_password_must_be_one_long_line(mesosctl, monkeypatch, password):
+    monkeypatch.setattr("sys.stdin", io.StringIO(f"{password}\n"))
+    mesosctl("user add ann --level admin --password-stdin", 64)
+    assert not STORE.exists()
 
 
 def test_a_host_that_missed_a_removal_is_named_and_gets_it_later(mesosctl, hosts):
