@@ -68,7 +68,9 @@ def lay_out(recording: str, root: Path, hostname: str, address: str) -> None:
 def surveyed(kind: str, host: str, root: Path) -> survey.Survey:
     """What the program for hosts says of a recorded one."""
     lay_out((CASES / kind / f"{host}.txt").read_text(), root, host, KINDS[kind][host])
-    program = assemble_program([TELL, survey.make_survey_script(str(root))], nonce="n", write=False)
+    # The script would ask the recorded master's address for its agents, and a real master might answer there.
+    no_request = "timeout() { :; }\n"
+    program = assemble_program([TELL, no_request, survey.make_survey_script(str(root))], nonce="n", write=False)
     done = subprocess.run(["sh", "-s"], input=program, capture_output=True, text=True, check=True)
     answer = PrintedValues("n")
     for line in done.stdout.splitlines():
