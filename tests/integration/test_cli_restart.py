@@ -56,7 +56,7 @@ def list_changed(cli, before):
 
 
 def read_advice(said):
-    advice = re.search(r"to continue, run: mesosctl app restart((?: /\w+)+)", " ".join(said.split()))
+    advice = re.search(r", run: mesosctl app restart((?: /\w+)+)", " ".join(said.split()))
     return advice[1].split() if advice else []
 
 
@@ -83,10 +83,10 @@ def test_the_restarts_end_at_the_first_failure_and_the_advice_completes_them(cli
     assert set(list_changed(cli, before)) <= set(reached)
 
     left = read_advice(said)
-    assert reached + left == order
+    assert reached[:-1] + left == order
     before = fetch_versions(cli)
-    cli("restart", broken, *left, broken)
-    assert list_changed(cli, before) == [broken, *left]
+    cli("restart", *left, broken)
+    assert list_changed(cli, before) == left
 
 
 def test_an_unknown_id_restarts_nothing(cli):
@@ -118,3 +118,13 @@ def test_an_edit_of_a_pod_that_awaits_its_turn_survives(cli):
     assert command.returncode == ExitCode.OK, said
     assert list_changed(cli, before) == ["/pod"]
     assert cli.get("/v2/pods/pod")["environment"] == {"EDIT": "1"}
+
+
+def test_the_advice_leaves_out_an_app_that_was_destroyed_meanwhile(cli):
+    cli("apply", "-", given=sleeper("gone", instances=0))
+    command = start_held_restart(cli, "gone", "b")
+    cli("destroy", "gone", "--yes")
+    (cli.folder / "a.held").unlink()
+
+    said, _ = command.communicate(timeout=WAIT_SECONDS)
+    assert (command.returncode, read_advice(said)) == (ExitCode.FAILED, ["/b"])

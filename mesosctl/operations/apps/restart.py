@@ -6,7 +6,7 @@ back. A changed secret may be the cause, so such a secret gets its previous valu
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -77,25 +77,24 @@ class RestartApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         ids = [change.id for change in plan.changes]
         if len(ids) == 1:
             return self._restart(ids[0], connection, emit)
-        left = list(ids)
+
+        unsent = list(ids)
 
         def track_progress(event: AppEvent) -> None:
             if isinstance(event, DeploymentSent):
-                left.remove(event.ids[0])
+                unsent.remove(event.ids[0])
             emit(event)
 
         reports: list[AppReport] = []
-        try:
-            for id in ids:
+        for position, id in enumerate(ids):
+            try:
                 reports += self._restart(id, connection, track_progress)
-        except KeyboardInterrupt:
-            for line in _describe_remaining_apps(connection, left):
-                emit(Advice(text=line))
-            raise
-        except MesosctlError as error:
-            # A refusal becomes a failure too, because its exit code would claim that nothing has changed.
-            lines = [error.fix, *_describe_remaining_apps(connection, left)]
-            raise MesosctlError(error.what, where=error.where, fix="\n  ".join(filter(None, lines)) or None) from None
+            except KeyboardInterrupt:
+                if unsent:
+                    emit(Advice(text=f"to restart the other apps, run: {_format_restart(connection, unsent)}"))
+                raise
+            except MesosctlError as error:
+                raise _add_remaining_apps(error, connection, id, ids[position + 1 :]) from None
         return tuple(reports)
 
     def _restart(self, id: str, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -124,11 +123,25 @@ class RestartApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         return tracker.conclude()
 
 
-def _describe_remaining_apps(connection: ClusterConnection, ids: Sequence[str]) -> Iterator[str]:
-    """Yield a line with the command that restarts these apps, if any are left."""
-    if ids:
-        command = connection.format_command(f"restart {' '.join(ids)}")
-        yield f"not restarted yet: {', '.join(ids)}; to continue, run: {command}"
+def _add_remaining_apps(
+    error: MesosctlError, connection: ClusterConnection, failed: str, later: Sequence[str]
+) -> MesosctlError:
+    """Return the error of the app `failed`, with the command that completes the work.
+
+    A refusal becomes a failure, because its exit code would claim that no app has been restarted.
+    """
+    what = f"{error.what}\n  stopped at {failed}" + (f", before restarting {', '.join(later)}" if later else "")
+
+    fixes = [error.fix] if error.fix else []
+    if not isinstance(error, NotFound):
+        fixes.append(f"once the cause is fixed, run: {_format_restart(connection, [failed, *later])}")
+    elif later:
+        fixes.append(f"to restart the other apps, run: {_format_restart(connection, later)}")
+    return MesosctlError(what, where=error.where, fix="\n  ".join(fixes) or None)
+
+
+def _format_restart(connection: ClusterConnection, ids: Sequence[str]) -> str:
+    return connection.format_command(f"restart {' '.join(ids)}")
 
 
 def _roll_back_restart(

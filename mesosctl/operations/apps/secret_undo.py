@@ -27,7 +27,7 @@ class SecretFate(StrEnum):
     RESTORED = "restored"
     """The secret has its previous value again."""
     KEPT = "kept"
-    """The new value stays, because the release may have failed for another reason."""
+    """The new value stays, because the release may have failed for another reason, or the old value is gone."""
     SHARED = "shared"
     """The new value stays, because an app outside the release uses it, and might not work with the previous value."""
     SUPERSEDED = "superseded"
@@ -51,6 +51,11 @@ class SecretRollback:
         match self.fate:
             case SecretFate.RESTORED:
                 return f"the secret {self.name} is rolled back to its previous value"
+            case SecretFate.KEPT if not self.apps:
+                return (
+                    f"the secret {self.name} keeps its new value, because the one that worked is no longer stored; "
+                    f"if the new one is what failed, run: mesosctl secret set {self.name}"
+                )
             case SecretFate.KEPT:
                 return (
                     f"the secret {self.name} keeps its new value; if that is what failed, "
@@ -59,7 +64,8 @@ class SecretRollback:
             case SecretFate.SHARED:
                 return (
                     f"the secret {self.name} was not rolled back, because the new value is in use by "
-                    f"{', '.join(self.others)}; to do it anyway, run: mesosctl secret rollback {self.name}"
+                    f"{', '.join(self.others)}, so the next instance of {', '.join(self.apps)} may fail too; "
+                    f"to do it anyway, run: mesosctl secret rollback {self.name}"
                 )
             case SecretFate.SUPERSEDED:
                 return f"the secret {self.name} was not rolled back, because someone else has changed it"
@@ -72,20 +78,18 @@ class SecretUndo:
     ids: frozenset[str] = frozenset()
     """The apps and pods that get new instances."""
     secrets: tuple[SecretStatus, ...] = ()
-    """The changed secrets. When the release began, one of these apps or pods still ran with the previous value."""
+    """The changed secrets. When the release began, one of these apps or pods still ran with an earlier value."""
 
     @classmethod
     def plan(cls, marathon: MarathonClient, ids: Collection[str]) -> SecretUndo:
-        """Find the secrets whose previous value is still used by the apps and pods `ids`.
+        """Find the secrets of which the apps and pods `ids` still use an earlier value.
 
         Call this method before the release, while the old tasks still exist. Those tasks are the evidence that the
         previous value works.
         """
         released = frozenset(ids)
         secrets = fetch_visible_secrets(marathon) if released else ()
-        return cls(
-            ids=released, secrets=tuple(secret for secret in secrets if _list_users_of_previous_value(secret, released))
-        )
+        return cls(ids=released, secrets=tuple(secret for secret in secrets if released.intersection(secret.outdated)))
 
     def report_as_kept(self) -> tuple[SecretRollback, ...]:
         """Return a result with the fate KEPT for each secret. This is for callers that leave the secrets unchanged."""
@@ -105,10 +109,12 @@ class SecretUndo:
     def _roll_back(self, client: SecretClient, secret: SecretStatus) -> SecretRollback:
         """Restore one secret's previous value.
 
-        The secret is left alone if an app outside the release uses the new value, or if someone else has changed the
-        secret.
+        The secret is left alone if the release's apps had an even older value, if an app outside the release uses the
+        new value, or if someone else has changed the secret.
         """
         apps = _list_users_of_previous_value(secret, self.ids)
+        if not apps:
+            return SecretRollback(name=secret.name, fate=SecretFate.KEPT, apps=())
         if others := tuple(id for id in secret.up_to_date if id not in self.ids):
             return SecretRollback(name=secret.name, fate=SecretFate.SHARED, apps=apps, others=others)
 

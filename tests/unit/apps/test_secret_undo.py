@@ -12,9 +12,13 @@ from mesosctl.transport.http.client import HttpClient
 from tests.helpers.runtime.app_server import serving
 
 
-def changed(name: str, *, on_previous: str, up_to_date: tuple[str, ...] = ()) -> SecretStatus:
+def changed(
+    name: str, *, on_previous: str, up_to_date: tuple[str, ...] = (), on_older: tuple[str, ...] = ()
+) -> SecretStatus:
     previous = PreviousValue(changed_at="earlier", running=(on_previous,))
-    return SecretStatus(name=name, changed_at="later", previous=previous, up_to_date=up_to_date)
+    return SecretStatus(
+        name=name, changed_at="later", previous=previous, outdated=(on_previous, *on_older), up_to_date=up_to_date
+    )
 
 
 def test_only_a_secret_that_the_release_alone_rolls_out_is_restored() -> None:
@@ -22,6 +26,7 @@ def test_only_a_secret_that_the_release_alone_rolls_out_is_restored() -> None:
         changed("own", on_previous="/web"),
         changed("shared", on_previous="/web", up_to_date=("/api",)),
         changed("set-again", on_previous="/web"),
+        changed("set-twice", on_previous="/api", on_older=("/web",)),
         changed("unrelated", on_previous="/blog"),
         SecretStatus(name="unchanged", changed_at="earlier", up_to_date=("/web",)),
     )
@@ -40,7 +45,9 @@ def test_only_a_secret_that_the_release_alone_rolls_out_is_restored() -> None:
         "own": SecretFate.RESTORED,
         "shared": SecretFate.SHARED,
         "set-again": SecretFate.SUPERSEDED,
+        "set-twice": SecretFate.KEPT,
     }
+    assert rollbacks[-1].text.endswith("run: mesosctl secret set set-twice")
     assert written == ["own", "set-again"]
 
 
