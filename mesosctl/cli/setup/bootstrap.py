@@ -93,7 +93,7 @@ def bootstrap(
     operation = Bootstrap(
         "plan" if dry_run else "bootstrap",
         use_canary=not no_canary,
-        preflight=None if dry_run else ("warn" if yes else "refuse"),
+        preflight="refuse" if is_interactive else ("warn" if yes else None),
         offers_renaming=is_interactive and is_renaming_intended(session.cluster),
     )
     view = BootstrapView(session, yes=yes, diff=diff)
@@ -152,6 +152,9 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         `outcome` is None if nothing was applied. Its type is called `Upgraded` because any bootstrap may change the
         version of Mesos or ZooKeeper. A new version is first tried on a few hosts, the canaries.
         """
+        if failed := ", ".join(dict.fromkeys(problem.id for problem in plan.failed_checks)):
+            echo(f"\nwarning: preflight checks have failed ({failed}); see: mesosctl check", wrap=True, err=True)
+
         if not outcome:
             if advice := advise_on_shared_files(plan.list_changes_to_installed_hosts()):
                 echo(f"\nNote: {advice}", wrap=True)

@@ -213,7 +213,7 @@ def _check_disk(view: HostView) -> Problem:
     if not too_small:
         return view.ok("disk", text)
 
-    fix = f"free {DISK_WARNING_BELOW_MB} MB for packages, data and logs"
+    fix = f"free {DISK_WARNING_BELOW_MB} MB for packages, data and logs, or use a larger disk"
     if min(too_small.values()) < DISK_ERROR_BELOW_MB:
         return view.error("disk", f"{text}: too little to install anything, or to keep data", fix)
     return view.warning("disk", text, fix)

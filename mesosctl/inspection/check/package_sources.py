@@ -17,7 +17,7 @@ from mesosctl.tasks.packages.balancers import ACME_CLIENT
 CHECK = "package-source"
 _ADD_SOURCES = "add the distribution's package sources, or a mirror"
 _CHECK_ROUTE = (
-    "check the proxy of the inventory and its no_proxy, or the host's package sources; without internet, use a "
+    "check the host's package sources, and any proxy and no_proxy in the inventory; without internet, use a "
     "bundle: mesosctl bundle create"
 )
 

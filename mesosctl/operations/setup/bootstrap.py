@@ -54,6 +54,8 @@ class BootstrapPlan(Plan):
     """
     filter_update: port_filters.FilterUpdate | None = None
     """The change of addresses in the port filters that `--limit` leaves out, or None if they need none."""
+    failed_checks: tuple[Problem, ...] = ()
+    """The preflight checks that new hosts have failed, and that cause only a warning because of `--yes`."""
 
     def list_changes_to_installed_hosts(self) -> list[str]:
         """Return the ids of the resources that the dry run would change on hosts that are already set up."""
@@ -133,7 +135,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Return the plan with its dry run, and with the update of the port filters that `--limit` leaves out."""
         if self.preflight == "warn":
-            _warn_of_failed_checks(context)
+            plan = replace(plan, failed_checks=tuple(_warn_of_failed_checks(context)))
 
         update = port_filters.plan_update(context)
         plan = self._preview_selected_hosts(replace(plan, filter_update=update), context)
@@ -265,13 +267,14 @@ def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
 # Warnings
 
 
-def _warn_of_failed_checks(context: ClusterReader) -> None:
-    """Print the failed preflight checks of the new hosts on which this run installs the cluster's software."""
+def _warn_of_failed_checks(context: ClusterReader) -> list[Problem]:
+    """Print and return the failed preflight checks of the new hosts on which this run installs the software."""
     new_hosts = _list_new_hosts(context)
     if new_hosts and _installs_software(context):
         from mesosctl.operations.setup.preflight import warn_of_unfit_hosts  # slow to import
 
-        warn_of_unfit_hosts(context, new_hosts)
+        return warn_of_unfit_hosts(context, new_hosts)
+    return []
 
 
 def _list_new_hosts(context: ClusterReader) -> list[Host]:

@@ -119,8 +119,8 @@ def check_new_hosts(context: ClusterReader) -> None:
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
 
 
-def warn_of_unfit_hosts(context: ClusterReader, new_hosts: Sequence[Host]) -> None:
-    """Print a warning for each check that these new hosts fail, unless the operator has accepted its id.
+def warn_of_unfit_hosts(context: ClusterReader, new_hosts: Sequence[Host]) -> list[Problem]:
+    """Warn of the checks that these new hosts fail, and return them. Those given to `--accept` are left out.
 
     Call it only after the proxy has been tested, because every host contacts its package sources.
     """
@@ -135,8 +135,7 @@ def warn_of_unfit_hosts(context: ClusterReader, new_hosts: Sequence[Host]) -> No
 
     for failure in failures:
         _print_warning(context, failure)
-    if failures:
-        context.events.warn(f"note: {plural(len(failures), 'preflight check')} failed; continuing because of --yes")
+    return failures
 
 
 def _check_for_bootstrap(context: ClusterReader, new_hosts: Collection[str]) -> list[Problem]:

@@ -113,9 +113,12 @@ def test_a_failed_check_of_a_new_host_refuses_until_it_is_accepted(mesosctl, hos
 
 def test_with_yes_a_failed_check_of_a_new_host_is_a_warning_until_it_is_accepted(mesosctl, hosts, questions):
     hosts.check_results = [result("disk", "m1"), result("disk", "m2"), result("memory", "a1", Severity.OK)]
+    assert "[disk]" in mesosctl("bootstrap --yes --dry-run", 2).err
+    assert hosts.written == []
+
     said = mesosctl("bootstrap --yes").err
     assert "warning: m1, m2: about disk [disk]\n  → repair it" in said
-    assert "1 preflight check failed; continuing because of --yes" in said
+    assert said.endswith("preflight checks have failed (disk); see: mesosctl check\n")
     assert (set(hosts.written), questions) == ({*SERVERS, "a1"}, [])
 
     assert "preflight" not in mesosctl("bootstrap --yes --accept disk").err
