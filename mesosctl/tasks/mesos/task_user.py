@@ -33,8 +33,8 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
     data_dirs = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
 
     # The account is kept while it owns volumes. If it were deleted and created again, it could get another uid and lose
-    # access to the volumes.
-    find_owned_files = f"find {data_dirs} -maxdepth 4 -user {sh(name)} 2>/dev/null"
+    # access to the volumes. With -H, find also searches a data directory that is a symbolic link.
+    find_owned_files = f"find -H {data_dirs} -maxdepth 4 -user {sh(name)} 2>/dev/null"
     removal = Command(
         name=f"account {name}",
         check="true",
@@ -52,7 +52,7 @@ def _build_group_account_removal(data_dirs: str) -> Command:
     """
     list_unused_accounts = (
         f"for _account in $(grep -F {sh(f':{GROUP_ACCOUNT}:')} /etc/passwd | cut -d: -f1); do "
-        f'[ -n "$(find {data_dirs} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
+        f'[ -n "$(find -H {data_dirs} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
         'echo "$_account"; done'
     )
     return Command(
