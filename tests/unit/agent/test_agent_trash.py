@@ -610,3 +610,17 @@ def test_an_entry_of_another_disk_does_not_replace_a_volume(tmp_path: Path, kind
         assert (files_in(host.path("two")), files_in(entry.path)) == ({"a": "newer"}, DATA)
 
     with_routes(tmp_path, check)
+
+
+def test_a_resumed_move_to_the_trash_overwrites_nothing_of_the_same_name(tmp_path: Path) -> None:
+    host = Host(tmp_path, "mount")
+    host.checkpoint("db")
+    host.write("db")
+    entry = host.keeper.trash.record_destruction(host.volume("db"), WEEK)
+    entry.path.mkdir(mode=0o700)
+    (entry.origin / "a").rename(entry.path / "a")
+    host.write("db", {"a": "newer"})
+
+    host.keeper.trash.move_to_trash(entry)
+
+    assert (host.trash(), (entry.origin / "a").read_text()) == ([DATA], "newer")

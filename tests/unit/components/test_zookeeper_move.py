@@ -162,3 +162,22 @@ def test_the_data_stay_if_they_cannot_be_copied_or_the_server_cannot_be_stopped(
     assert server.move("bb") == (1, "")
     assert server.place == "aa"
     server.assert_complete()
+
+
+@pytest.mark.parametrize("place", ["ba", "ab"])
+def test_a_move_to_a_full_disk_is_refused_while_the_server_still_runs(tmp_path, place):
+    server = Server(tmp_path, "aa")
+    server.fake_program("du", "echo 2048 total")
+    server.fake_program("df", "echo heading; echo disk 4096 3072 1024")
+    separate_disks = 'stat() { if [ "$3" = %m ]; then echo "$4"; else command stat "$@"; fi; }'
+
+    status, output = server.move(place, separate_disks)
+
+    assert (status, server.place) == (1, "aa")
+    assert f"{tmp_path}/b has 1 MB free, and the data at {tmp_path}/a take 2 MB" in output
+    assert not (tmp_path / "stopped").exists()
+    server.assert_no_leftovers()
+
+    server.fake_program("df", "echo heading; echo disk 4096 0 4096")
+    assert server.move(place, separate_disks) == (0, "")
+    server.assert_complete()

@@ -343,6 +343,21 @@ def test_a_personal_key_is_not_passed_off_as_revoked(team):
     assert "keys outside mesosctl's block of authorized_keys stay" in text
 
 
+def test_a_limited_revocation_keeps_the_key_files_for_the_other_hosts(team):
+    key, before = team.anna.state.operator_public.read_text(), team.hosts.files("s1")
+
+    text = team.anna.run("keys revoke -y --limit a1").text
+
+    assert re.search("--limit left out s.*, where the revoked keys still work", text)
+    assert key not in team.hosts.files("a1").get(OPERATORS, "")
+    assert team.hosts.files("s1") == before
+    assert team.anna.state.operator_key.exists()
+
+    team.anna.run("keys revoke -y")
+    assert key not in team.hosts.files("s1").get(OPERATORS, "")
+    assert not team.anna.state.operator_key.exists()
+
+
 def test_a_revocation_installs_no_key(team):
     team.ben.run("keys push")
     del team.hosts["a1"].resources["block operator in /root/.ssh/authorized_keys"]
