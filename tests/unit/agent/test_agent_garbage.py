@@ -6,6 +6,7 @@ import asyncio
 import os
 from collections import deque
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -155,3 +156,21 @@ def test_a_remaining_sandbox_keeps_its_checkpoint(tmp_path: Path, agent_id: str,
     assert not (sandboxes / deleted).exists()
     # The checkpoint of a former id is deleted as a whole, with its last sandbox.
     assert (checkpoints / deleted).exists() is (agent_id == "former")
+
+
+def test_a_sandbox_that_cannot_be_deleted_keeps_its_checkpoint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = first_agent(tmp_path)
+    run = f"slaves/{AGENT_ID.value}/frameworks/f/executors/e/runs/old"
+    sandbox, checkpoint = tmp_path / run, tmp_path / META / run
+    create_sandbox(str(sandbox), None)
+    os.utime(sandbox, (bench.clock.now() - 2 * WEEK,) * 2)
+    checkpoint.mkdir(parents=True)
+    collector = SandboxGc(str(tmp_path), WEEK, bench.clock, bench.agent.registry, Disk(tmp_path))
+
+    with monkeypatch.context() as patch:
+        patch.setattr("mesosctl.runtime.agent.sandbox_gc.delete_tree", Mock(side_effect=OSError("busy")))
+        asyncio.run(collector.expire())
+    assert checkpoint.exists()
+
+    asyncio.run(collector.expire())
+    assert (sandbox.exists(), checkpoint.exists()) == (False, False)

@@ -25,11 +25,12 @@ from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.model import Cluster, Keys
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import METRICS
+from mesosctl.model.vault import METRICS, fingerprint
 from mesosctl.operations.access import agent_logins, secure
+from mesosctl.operations.recovery.recover_vault import SEEDS, rebuild_vault
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Block, File
-from mesosctl.runtime import tls
+from mesosctl.runtime import tls, tls_revocation
 from mesosctl.runtime.authorization import OBJECT_KEYS
 from mesosctl.security import vault
 from mesosctl.security.vault_merge import merge_vaults
@@ -369,3 +370,57 @@ def test_the_restricted_key_runs_only_the_commands_of_the_start_scripts(declare,
     environment = {"SSH_ORIGINAL_COMMAND": command.format(daemon=daemon)}
     done = subprocess.run(["sh", "-c", forced.replace(r"\"", '"')], env=environment, capture_output=True, text=True)
     assert (done.returncode, done.stdout) == ((1, "") if output is None else (0, output))
+
+
+def test_the_certificate_of_a_renamed_host_is_revoked_under_its_new_name(declare):
+    stored = replace(declare().vault, issued=())
+    certificate = fingerprint(stored.hosts["m1"].identity.certificate)
+
+    renamed = vault.rename_holders(stored, {"m1": "m2"})
+
+    assert "m1" not in renamed.hosts
+    assert certificate in vault.make_revocation(renamed, "m2").certificates
+
+
+def test_a_vault_without_passwords_is_damaged(declare):
+    document = json.loads(vault.format_for_masters(declare().vault))
+    document["generations"][0]["passwords"] = {}
+    with pytest.raises(ValueError, match="a password is missing"):
+        vault.parse(json.dumps(document).encode())
+
+
+@pytest.mark.parametrize("damage", [{"credentials": "{"}, {"credentials": "{}"}, {SEEDS: "[]"}, {"ca.pem": ""}])
+def test_a_vault_is_rebuilt_only_from_a_master_with_intact_files(declare, damage):
+    cluster = declare(m2="{address: 192.0.2.4, roles: [master]}")
+    intact = {"zk-logins": ""} | {name: file.content for name, file in files(cluster, "m2").items()}
+
+    assert rebuild_vault(cluster, {"m1": intact | damage}) is None
+
+    rebuilt = rebuild_vault(cluster, {"m1": intact | damage, "m2": intact})
+    assert rebuilt.passwords.items() >= cluster.vault.passwords.items()
+    assert rebuilt.derive_passwords("agent@a1")[0] == cluster.vault.derive_passwords("agent@a1")[0]
+
+
+def shake_hands_in_memory(server: ssl.SSLContext, client: ssl.SSLContext) -> None:
+    """Complete the client's TLS handshake through buffers, as asyncio does."""
+    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client_end = client.wrap_bio(to_client, to_server, server_hostname="192.0.2.1")
+    server_end = server.wrap_bio(to_server, to_client, server_side=True)
+    for end in (client_end, server_end) * 2:
+        with suppress(ssl.SSLWantReadError):
+            end.do_handshake()
+    client_end.do_handshake()
+
+
+def test_an_asynchronous_client_refuses_a_certificate_once_it_is_revoked(declare, tmp_path):
+    stored = declare().vault
+    identity = stored.hosts["m1"].identity
+    (tmp_path / "server.pem").write_text(identity.certificate + identity.key)
+    server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.create_default_context(cadata=stored.trusted)
+    server.load_cert_chain(tmp_path / "server.pem")
+    tls_revocation.refuse_revoked(client, str(tmp_path / "revoked"))
+    shake_hands_in_memory(server, client)
+
+    (tmp_path / "revoked").write_text(fingerprint(identity.certificate))
+    with pytest.raises(ssl.SSLCertVerificationError, match="it is revoked"):
+        shake_hands_in_memory(server, client)

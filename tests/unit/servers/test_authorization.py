@@ -7,6 +7,7 @@ import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -19,7 +20,7 @@ from mesosctl.runtime.master.actions import Change
 from mesosctl.runtime.master.operator.context import MasterContext
 from mesosctl.runtime.master.operator.quota import visible_quotas, visible_weights
 from mesosctl.runtime.master.views.roles import make_roles_view
-from mesosctl.runtime.master.views.visible import filter_state, may_see_change
+from mesosctl.runtime.master.views.visible import _may_see_executor, filter_state, may_see_change
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -356,3 +357,13 @@ def test_quotas_and_weights_are_shown_to_whom_they_may() -> None:
     assert [info.role for info in visible_weights(context)] == ["b"]
     shown = make_roles_view(cluster.master.state, context.permit)
     assert [role["name"] for role in shown["roles"]] == ["b"]
+
+
+@pytest.mark.parametrize(
+    ("command", "viewer"), [(None, "ann"), (CommandInfo(), "ann"), (CommandInfo(user="db"), "bob")]
+)
+def test_an_executor_is_visible_by_its_user_or_else_by_its_frameworks(command: CommandInfo | None, viewer: str) -> None:
+    rules = acls(view_executors=[(some("ann"), some("web")), (some("bob"), some("db")), (ANY, NONE)])
+    framework, executor = Mock(info=Mock(user="web")), Mock(info=Mock(command=command))
+    for name in ("ann", "bob"):
+        assert _may_see_executor(Permit(rules, name), framework, executor) is (name == viewer)
