@@ -259,6 +259,8 @@ those that aliases stand for.
 
 Where YAML would silently change what you wrote, as in `mem: 0100`, mesosctl exits with 64 and prints the line to write.
 
+A definition cannot read an `env_file`, and `${{var.NAME}}` has no defaults, conditions or loops.
+
 ## DNS lookups
 
 The [DNS service](../names.md) on each agent handles at most 2,000 lookups of outside names at once, and waits 15 s for

@@ -301,6 +301,7 @@ def test_a_pac_file_is_refused_with_what_to_give_instead(cli, proxy):
 def test_check_downloads_nothing_after_a_refused_login(cli, hosts, proxy, monkeypatch, answer, downloads):
     query = Mock(wraps=package_sources.run_query)
     monkeypatch.setattr(package_sources, "run_query", query)
+    monkeypatch.setattr("mesosctl.operations.setup.preflight.add_source_facts", package_sources.add_source_facts)
     monkeypatch.setattr(proxy_overrides, "gather", lambda _: {})
     proxy.answer = answer
     cli("check")

@@ -3,7 +3,6 @@
 import dataclasses
 import json
 import re
-from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -147,7 +146,7 @@ def test_unlock_releases_the_hosts_that_it_reaches(mesosctl, hosts):
 
 def test_a_run_without_a_question_gathers_the_facts_of_installed_hosts_once(mesosctl, hosts):
     for host in cluster().hosts:
-        hosts[host.name].facts = replace(hosts[host.name].facts, enabled=frozenset({"zookeeper"}))
+        hosts[host.name].facts = dataclasses.replace(hosts[host.name].facts, enabled=frozenset({"zookeeper"}))
 
     mesosctl("bootstrap -y")
     assert sorted(hosts.gathered) == sorted(host.name for host in cluster().hosts)
