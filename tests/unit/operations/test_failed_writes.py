@@ -9,6 +9,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inventory import edit, initial
 from mesosctl.operations.setup.file_trees import _write_tree
 from mesosctl.operations.setup.rendered import Rendered
+from mesosctl.support.atomic_files import _remove_if_abandoned
 
 INVENTORY = "name: c\nhosts: {h1: {address: 10.0.0.1, zookeeper_id: 1, roles: [zookeeper, master, agent]}}\n"
 FULL_DISK = OSError(errno.ENOSPC, "No space left")
@@ -41,3 +42,11 @@ def test_a_rendered_file_survives_a_full_disk(tmp_path):
     with patch("os.write", side_effect=FULL_DISK), pytest.raises(UsageError, match="No space left"):
         _write_tree(str(tmp_path), [Rendered(path="/zoo.cfg", content="new", mode="0644")])
     assert read_files(tmp_path) == {"zoo.cfg": "old"}
+
+
+@pytest.mark.parametrize(("content", "stays"), [("", True), ("half", False)])
+def test_an_unlocked_temporary_file_stays_only_if_its_writer_may_be_starting(tmp_path, content, stays):
+    path = tmp_path / "unfinished"
+    path.write_text(content)
+    _remove_if_abandoned(path)
+    assert path.exists() is stays
