@@ -19,7 +19,8 @@ fi
 tell cpus "$(nproc)"
 sed -n "s/^MemTotal: *\([0-9]*\) kB/$n memory \1/p" /proc/meminfo
 df -Pk / /usr /var 2>/dev/null | awk -v n="$n" 'NR > 1 { print n, "disk", $4, $6 }'
-if command -v java >/dev/null; then tell java "$(java -version 2>&1 | sed -n '1s/.*"\(.*\)".*/\1/p')"; fi
+# Without the option, Java would leave a folder in /tmp.
+if command -v java >/dev/null; then tell java "$(java -XX:-UsePerfData -version 2>&1 | sed -n '1s/.*"\(.*\)".*/\1/p')"; fi
 if command -v docker >/dev/null; then tell docker "$(docker --version | sed 's/Docker version \([^, ]*\).*/\1/')"; fi
 if command -v timedatectl >/dev/null; then tell synchronised "$(timedatectl show -p NTPSynchronized --value 2>/dev/null)"; fi
 printf '%s\n' "$data_folders" | room
