@@ -15,7 +15,7 @@ from mesosctl.cli import GC_THRESHOLD
 from mesosctl.lab import ImageKind, Lab, Release, UserImage
 from mesosctl.lab.state import lab_state
 from tests.helpers.cases import limit_cases
-from tests.helpers.sites import bystanders
+from tests.helpers.sites import bystanders, unit_health
 from tests.helpers.tiers import needs, slow_parts
 
 try:
@@ -165,6 +165,7 @@ def temporary_lab(
             made.exec(host.name, ["systemctl", "set-environment", QUICK_JVM])
         with bystanders.living_on(made):
             yield made
+        unit_health.assert_healthy(made)
     finally:
         lab.down(full_name)
 

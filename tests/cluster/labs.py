@@ -15,7 +15,7 @@ from mesosctl.lab import ImageKind, Lab
 from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
 from tests.helpers.releases import resolve_revision
-from tests.helpers.sites import bystanders
+from tests.helpers.sites import bystanders, unit_health
 
 
 @contextmanager
@@ -27,6 +27,7 @@ def cluster_of(
     try:
         yield cluster_on(made, roles, folder / "inventory.yaml")
         bystanders.assert_untouched()
+        unit_health.assert_healthy(made)
     finally:
         lab.down(made.name)
 

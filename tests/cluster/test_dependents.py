@@ -16,6 +16,7 @@ from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.workload import VOLUMES
+from tests.helpers.sites import unit_health
 from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -173,6 +174,7 @@ def test_a_copy_of_an_agent_joins_by_the_printed_advice(cluster):
 
 
 def test_doctor_names_a_stopped_docker_and_an_agent_that_is_cut_off(cluster):
+    unit_health.exempt_hosts(cluster.lab, "h2", reason="its agent keeps running after the masters have shut it out")
     cluster.sh("h3", "systemctl stop docker.socket docker")
     assert causes(cluster) == [("docker-stopped", ["h3"])]
     cluster.sh("h3", "systemctl start docker")

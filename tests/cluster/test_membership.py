@@ -21,6 +21,7 @@ from tests.cluster.labs import initialize
 from tests.cluster.sites import site_of
 from tests.cluster.updates import started, update_on, version
 from tests.cluster.workload import DATABASE, Workload
+from tests.helpers.sites import unit_health
 from tests.helpers.sites.site_table import GATE
 from tests.helpers.waiting import eventually
 
@@ -181,6 +182,7 @@ def test_lists_keep_the_ids_in_any_order(cluster, workload):
 
 
 def test_a_dead_server_is_replaced_and_stays_out_when_it_returns(cluster, workload):
+    unit_health.exempt_hosts(cluster.lab, "h4", reason="it returns with a revoked credential")
     credential = intruder.credential_of(cluster, "h4")
     assert intruder.knows_agent(cluster, "h1", credential)
     with workload.unharmed(leaving="h4"):

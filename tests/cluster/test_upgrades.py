@@ -22,6 +22,7 @@ from tests.cluster.labs import initialize, released
 from tests.cluster.sites import site_of
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 from tests.helpers.releases import LAST_RELEASE
+from tests.helpers.sites import unit_health
 from tests.helpers.sites.site_table import GATE
 from tests.helpers.waiting import eventually
 
@@ -180,6 +181,7 @@ def test_a_backup_brings_back_a_destroyed_app(cluster, workload, tmp_path, monke
 
 
 def test_the_survivor_of_three_servers_becomes_the_ensemble(cluster, workload):
+    unit_health.exempt_hosts(cluster.lab, "h2", "h3", reason="they return to a cluster that has shut them out")
     with workload.surviving(leaving="h2"):
         cluster.lab.stop("h2")
         cluster.lab.stop("h3")

@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from tests.cluster.conftest import Cluster
+from tests.helpers.sites import unit_health
 from tests.machines.image import image
 from tests.machines.machine import LOGIN_TIMEOUT, Machine, machines
 
@@ -26,6 +27,10 @@ class Machines:
 
     all: dict[str, Machine]
     name: str
+
+    @property
+    def hosts(self) -> list[Machine]:
+        return list(self.all.values())
 
     def host(self, name: str) -> Machine:
         return self.all[name]
@@ -83,6 +88,9 @@ def make_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SiteFactory]
                 **keys,
             }
             inventory.write_text(yaml.safe_dump(document, sort_keys=False))
-            return Site(Machines({machine.name: machine for machine in made}, folder.name), inventory)
+
+            lab = Machines({machine.name: machine for machine in made}, folder.name)
+            stack.callback(unit_health.assert_healthy, lab)
+            return Site(lab, inventory)
 
         yield make

@@ -22,6 +22,7 @@ from tests.cluster import by_hand
 from tests.cluster.apache import AGENTS, BY_HAND, ROLES, SPARE, start_cluster, start_old_cluster
 from tests.cluster.apache_scenario import Scenario, task_ids
 from tests.cluster.conftest import Cluster
+from tests.helpers.sites import unit_health
 from tests.helpers.waiting import eventually
 from tests.machines.clusterd import RESOURCES, make_machines
 
@@ -51,6 +52,7 @@ def hosts(tmp_path_factory):
         with ThreadPoolExecutor() as pool:
             list(pool.map(made.start, [*ROLES, SPARE]))
         yield made
+        unit_health.assert_healthy(made)
     shutil.rmtree(folder)
 
 

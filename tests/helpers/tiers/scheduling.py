@@ -31,6 +31,7 @@ SHARED = {
         "integration/test_safety_checks_hosts",
         "integration/test_safety_checks_zookeeper_hosts",
         "integration/test_resources",
+        "integration/test_unit_health",
     ),
     "docker_engine": (
         "integration/test_cli_exec",
