@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 
 import pytest
@@ -27,16 +28,21 @@ MATRIX = [
 ]
 
 
+def assert_all_pass(system: System, *arguments: str) -> None:
+    """Run pytest in a system. A skipped test is a failure, because nothing else would report it."""
+    done = system.run(sys.executable, "-m", "pytest", "-q", "-ra", "-p", "no:cacheprovider", *arguments, capture=True)
+    assert done.returncode == 0, f"with {system.versions()}:\n{done.stdout}{done.stderr}"
+
+    skipped = re.findall(r"^SKIPPED .*", done.stdout, re.MULTILINE)
+    assert not skipped, "\n".join([f"{system.name} lacks what some tests need:", *skipped])
+
+
 @pytest.mark.parametrize(("system", "subject"), MATRIX)
 def test_programs_of_the_system_pass_the_loopback_tests(system: System, subject: str) -> None:
     files = sorted(map(str, (REPOSITORY / "tests/integration").glob(SUBJECTS[subject])))
     assert files
-    options = ["-q", "-p", "no:cacheprovider", "-k", WITHOUT_COMPILERS]
-    done = system.run(sys.executable, "-m", "pytest", *options, *files, capture=True)
-    assert done.returncode == 0, f"with {system.versions()}:\n{done.stdout}{done.stderr}"
+    assert_all_pass(system, "-k", WITHOUT_COMPILERS, *files)
 
 
 def test_the_newest_docker_works_with_both_image_stores() -> None:
-    arguments = ["-q", "-p", "no:cacheprovider", "tests/versions/image_stores.py"]
-    done = NEWEST_DOCKER.run(sys.executable, "-m", "pytest", *arguments, capture=True)
-    assert done.returncode == 0, f"with {NEWEST_DOCKER.versions()}:\n{done.stdout}{done.stderr}"
+    assert_all_pass(NEWEST_DOCKER, "tests/versions/image_stores.py")
