@@ -1,141 +1,140 @@
-"""The shop of 0.7.0 goes through an upgrade, a rollback, a second upgrade, a new edition and a restore.
+"""The shop of the last release is backed up, upgraded with a stuck release, rolled back, upgraded again and restored.
 
-Customers place orders all the while. `pytest -s` shows how long each step took, and which orders failed during it.
-Some may fail, because in 0.7.0 HAProxy and the DNS server stop with their controllers.
+The tests run in this order on one cluster. Customers use a single ingress host, and never repeat a request. Only the
+backup and the restore of the volume may interrupt them, because those stop the database. `pytest -s` shows the counts.
 """
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
-
 import pytest
+import yaml
 
 from mesosctl import __version__
+from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import initialize, released
-from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
-from tests.conftest import temporary_lab
+from tests.cluster.labs import released
+from tests.cluster.shop import EXAMPLE
+from tests.cluster.upgraded_shop import (
+    ROLES,
+    Shop,
+    assert_runs_version,
+    list_tasks,
+    open_shop,
+    read_rows,
+    wait_for_orders,
+)
+from tests.helpers.releases import LAST_RELEASE
 from tests.helpers.waiting import eventually
 
-pytestmark = [pytest.mark.hosts, pytest.mark.slow]
-
-SERVER = "zookeeper master marathon agent"
-OLD_VERSION = "0.7.0"
-ROLES = {"h1": f"{SERVER} ingress", "h2": SERVER, "h3": SERVER}
-LIST_TRAFFIC_UNITS = "systemctl list-units --plain --no-legend 'mesos-names-*' 'mesos-ingress-*'"
-LIST_CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
+pytestmark = pytest.mark.slow
 
 
-@pytest.fixture
-def cluster(state_home, tmp_path):
-    with temporary_lab("upgraded", len(ROLES), ImageKind.BAKED) as hosts:
-        yield Cluster(hosts, tmp_path / "inventory.yaml")
+@pytest.fixture(scope="module")
+def cluster(make_lab, tmp_path_factory):
+    inventory = tmp_path_factory.mktemp("upgraded") / "inventory.yaml"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PASSPHRASE", "correct horse")
+        yield Cluster(make_lab("upgraded", len(ROLES), ImageKind.BAKED), inventory)
 
 
-def open_shop(cluster: Cluster) -> Customers:
-    """Set up a cluster with passwords and TLS, and deploy examples/shop on it."""
-    initialize(cluster, ROLES, "--domain", "*.example.com")
-    cluster.mesosctl("bootstrap", "--yes")
-    cluster.mesosctl("start-cluster")
-    load_images(cluster.lab)
-
-    set_secret = cluster.command(sys.executable, "-m", "mesosctl", "secret", "set", "shop/db-password")
-    subprocess.run(set_secret, input=b"battery staple", env=cluster.environment(), cwd=cluster.code, check=True)
-    cluster.mesosctl("app", "apply", str(EXAMPLE / "db.yaml"), str(EXAMPLE / "web.yaml"))
-    authority = Path(os.environ["XDG_STATE_HOME"], "mesosctl", cluster.lab.name, "ca.pem")
-    return Customers([cluster.lab.host("h1").address], authority)
+@pytest.fixture(scope="module")
+def previous(cluster):
+    return released(cluster, LAST_RELEASE, cluster.inventory.parent)
 
 
-def list_tasks(cluster: Cluster) -> set[str]:
-    """Return the ids of the shop's tasks according to Marathon, and each running container with its start time."""
-    apps = (cluster.report("app", "show", app)["app"] for app in ("/shop/db", "/shop/web"))
-    task_ids = {task["id"] for app in apps for task in app["tasks"] if task["state"] == "TASK_RUNNING"}
-    containers = {line for host in ROLES for line in cluster.sh(host, LIST_CONTAINERS).splitlines()}
-    return task_ids | containers
+@pytest.fixture(scope="module")
+def customers(previous):
+    return open_shop(previous)
 
 
-def read_rows(customers: Customers) -> set[str]:
-    """Return the orders in the database, as soon as the shop answers."""
-    listing = eventually(lambda: answer if (answer := customers.ask("GET", "/orders")).status == 200 else None)
-    return set(listing.text.split())
-
-
-@contextmanager
-def losing_nothing(step: str, cluster: Cluster, customers: Customers, *, ends_with_version: str) -> Iterator[None]:
-    """Assert that the block keeps every task running, and that the database then has every confirmed order."""
-    tasks = list_tasks(cluster)
-    assert len(tasks) == 2 * 3, "three tasks, each with a container"
-    first_order, began = len(customers.orders), time.monotonic()
-
-    yield
-
-    seconds, orders = time.monotonic() - began, customers.orders[first_order:]
-    for host in ROLES:
-        assert ends_with_version in cluster.sh(host, "readlink /opt/mesos/current")
-    cluster.green_status()
-    assert list_tasks(cluster) == tasks
-
-    confirmed_so_far = len(customers.list_confirmed_orders())
-    eventually(lambda: len(customers.list_confirmed_orders()) >= confirmed_so_far + 20)
-    confirmed = customers.list_confirmed_orders()
-    assert confirmed <= set(customers.ask("GET", "/orders").text.split())
-    print(f"{step}: {seconds:.0f} s, {len(failed(orders))} of {len(orders)} orders failed, {len(confirmed)} rows kept")
-    for order in failed(orders):
-        print(f"    at {time.strftime('%T', time.localtime(order.at))}: {order.status} {order.text.strip()!r}")
-
-
-@pytest.mark.timeout(1800)
-def test_no_task_or_row_is_lost(cluster, tmp_path, monkeypatch):
-    monkeypatch.setenv("PASSPHRASE", "correct horse")
-    backup = (str(tmp_path / "shop.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
-    previous = released(cluster, OLD_VERSION, tmp_path)
-    customers = open_shop(previous)
-
-    # A backup of a volume stops its app, so it comes before the steps that must keep every task.
-    with_volumes = (str(tmp_path / "volumes.backup"), *backup[1:])
+@pytest.fixture(scope="module")
+def saved_rows(previous, customers):
+    """The rows in the backup that the last release has made of the database's volume."""
     with customers.shopping():
-        eventually(lambda: len(customers.list_confirmed_orders()) >= 50)
-    saved_rows = read_rows(customers)
-    previous.mesosctl("backup", *with_volumes, "--volumes")
-    assert read_rows(customers) == saved_rows >= customers.list_confirmed_orders()
+        wait_for_orders(customers, 50)
+    rows = read_rows(customers)
 
-    with customers.shopping():
-        with losing_nothing("backup", previous, customers, ends_with_version=OLD_VERSION):
-            previous.mesosctl("backup", *backup)
-        with losing_nothing("upgrade", cluster, customers, ends_with_version=__version__):
-            assert "may briefly interrupt" in cluster.mesosctl("upgrade", "--yes").stdout
-            assert len(cluster.sh("h1", LIST_TRAFFIC_UNITS).splitlines()) == 5
-        with losing_nothing("rollback", previous, customers, ends_with_version=OLD_VERSION):
-            rollback = cluster.mesosctl("rollback", "--yes")
-            assert "cannot take over HAProxy" in rollback.stdout + rollback.stderr
-            assert cluster.sh("h1", LIST_TRAFFIC_UNITS) == ""
-        with losing_nothing("second upgrade", cluster, customers, ends_with_version=__version__):
-            cluster.mesosctl("upgrade", "--yes")
-            cluster.mesosctl("upgrade", "--finalize", "--yes")
-        with losing_nothing("restore", cluster, customers, ends_with_version=__version__):
-            cluster.mesosctl("restore", *backup)
+    previous.mesosctl("backup", *build_backup_arguments(previous, "volumes"), "--volumes")
+    assert read_rows(customers) == rows >= customers.list_confirmed_orders()
+    return rows
+
+
+@pytest.fixture(scope="module")
+def shop(previous, customers, saved_rows):
+    """The shop after that backup, which has restarted the database. Its tasks must now run until the last test."""
+    # Each agent learns the database's new address by itself, and one answer shows only that one of them has.
+    eventually(lambda: all(customers.ask("GET", "/orders").status == 200 for _ in range(10)))
+    return Shop(previous, customers)
+
+
+@pytest.fixture(scope="module")
+def stuck_deployments(previous, shop):
+    """The deployment of a version of /shop/web whose instances never open their port."""
+    definition = previous.inventory.with_name("hanging.yaml")
+    definition.write_text(yaml.safe_dump(yaml.safe_load((EXAMPLE / "web.yaml").read_text()) | {"cmd": "sleep 3600"}))
+    with shop.unharmed("stuck release", previous):
+        previous.mesosctl("app", "apply", str(definition), "--no-rollback", "--patience", "1", expect=ExitCode.FAILED)
+
+    deployments = list_deployments(previous)
+    assert len(deployments) == 1
+    return deployments
+
+
+def build_backup_arguments(cluster, name):
+    return str(cluster.inventory.with_name(f"{name}.backup")), "--passphrase", "env:PASSPHRASE", "--yes"
+
+
+def list_deployments(cluster):
+    return cluster.report("app", "show", "/shop/web")["app"]["deployments"]
+
+
+def test_a_backup_without_volumes_interrupts_nothing(previous, shop):
+    with shop.unharmed("backup", previous):
+        previous.mesosctl("backup", *build_backup_arguments(previous, "state"))
+
+
+def test_an_upgrade_keeps_the_old_instances_of_a_stuck_release(cluster, shop, stuck_deployments):
+    with shop.unharmed("upgrade", cluster):
+        cluster.mesosctl("upgrade", "--yes")
+    assert_runs_version(cluster, __version__)
+    assert list_deployments(cluster) == stuck_deployments
+
+
+def test_a_rollback_keeps_them(cluster, previous, shop, stuck_deployments):
+    with shop.unharmed("rollback", previous):
+        cluster.mesosctl("rollback", "--yes")
+    assert_runs_version(cluster, LAST_RELEASE)
+    assert list_deployments(previous) == stuck_deployments
+    previous.mesosctl("plan")
+
+
+def test_a_second_upgrade_is_finalized(cluster, shop, stuck_deployments):
+    with shop.unharmed("second upgrade", cluster):
+        cluster.mesosctl("upgrade", "--yes")
+        cluster.mesosctl("upgrade", "--finalize", "--yes")
+    assert_runs_version(cluster, __version__)
+    assert list_deployments(cluster) == stuck_deployments
+
+
+def test_cancelling_the_release_leaves_only_the_old_instances(cluster, shop):
+    with shop.unharmed("cancel", cluster):
+        cluster.mesosctl("app", "cancel", "/shop/web", "--yes")
+    assert list_deployments(cluster) == []
+    eventually(lambda: list_tasks(cluster) == shop.tasks)
+
+
+def test_a_restore_without_volumes_interrupts_nothing(cluster, shop):
+    with shop.unharmed("restore", cluster):
+        # Since the cancelled release, /shop/web has another version than in the backup.
+        cluster.mesosctl("restore", *build_backup_arguments(cluster, "state"), "--accept", "lost-apps")
+    assert list_tasks(cluster) == shop.tasks
     cluster.mesosctl("plan")
     cluster.comes_to_break(set())
 
-    assert "port-foreign" in previous.mesosctl("bootstrap", "--yes", expect=4).stderr
-    cluster.mesosctl("plan")
-    previous.mesosctl("bootstrap", "--yes", "--accept", "port-foreign")
-    assert [cluster.sh(host, LIST_TRAFFIC_UNITS) for host in ROLES] == ["", "", ""]
-    eventually(lambda: customers.ask("GET", "/orders").status == 200)
 
-    cluster.mesosctl("upgrade", "--yes")
-    cluster.mesosctl("upgrade", "--finalize", "--yes")
-    with customers.shopping(), losing_nothing("edition 3", cluster, customers, ends_with_version=__version__):
-        cluster.edit(lambda document: document.update(defaults=3))
-        cluster.mesosctl("bootstrap", "--yes")
-
-    cluster.mesosctl("restore", *with_volumes, "--replace-volume", "/shop/db")
+def test_the_restored_volume_has_exactly_the_rows_of_the_backup(cluster, customers, saved_rows):
+    assert read_rows(customers) > saved_rows
+    cluster.mesosctl("restore", *build_backup_arguments(cluster, "volumes"), "--replace-volume", "/shop/db")
     assert read_rows(customers) == saved_rows
     print(f"restore of the volume: all {len(saved_rows)} rows of the backup")

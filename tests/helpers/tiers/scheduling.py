@@ -64,7 +64,14 @@ SOURCE_READERS = (
 GROUPS = {module: fixture for fixture, modules in SHARED.items() for module in modules}
 GROUPS |= dict.fromkeys(SOURCE_READERS, "source_readers")
 
-SCENARIOS = {"open_cluster", "one_host", "cluster/test_membership", "cluster/test_rhel", "cluster/test_upgrades"}
+SCENARIOS = {
+    "open_cluster",
+    "one_host",
+    "cluster/test_membership",
+    "cluster/test_rhel",
+    "cluster/test_upgraded_shop",
+    "cluster/test_upgrades",
+}
 """Groups in which each test is a step that builds on the earlier ones."""
 
 LONGEST = (

@@ -31,7 +31,7 @@ FEATURES = {
         "cluster/test_moving_volumes",
         "cluster/test_one_database",
         "cluster/test_small_disk",
-        "cluster/test_upgraded_shop",
+        "cluster/test_upgraded_shop*",
         "cluster/test_volume_backup",
         "integration/test_busy_backup",
         "integration/test_full_disks",
