@@ -17,7 +17,7 @@ from tests.conftest import temporary_lab
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
-RELEASE_0_8 = "c6df0233"
+
 HOSTS = ("h1", "h2")
 MIRROR = "https://127.0.0.9:5000"
 APPLY = ("bootstrap", "--yes", "--limit", "prepare,packages")
@@ -57,7 +57,7 @@ def fail_to_apply(cluster, expect=ExitCode.FAILED):
 
 def test_a_host_of_0_8_shows_no_change(cluster):
     cluster.edit(lambda document: document.update(docker={"mirrors": [MIRROR]}))
-    previous = released(cluster, RELEASE_0_8, cluster.inventory.parent)
+    previous = released(cluster, "0.8.0", cluster.inventory.parent)
     previous.mesosctl("bootstrap", "--yes")
     previous.mesosctl("start-cluster")
     snapshot = f"pidof dockerd; stat -c '%n %y' {DAEMON_JSON} /var/lib/mesosctl/docker-*"
