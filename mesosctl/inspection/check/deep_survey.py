@@ -35,6 +35,8 @@ def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
     if _list_targets(previous_cluster) != _list_targets(run.cluster):
         run.gather(deep=True, prerequisites=prerequisites)
 
+    # A host that has stopped answering may have only its ordinary facts, which are too few for the checks.
+    run.facts = {name: facts for name, facts in run.facts.items() if run.is_alive(name)}
     confirm_findings(run)
 
 

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from mesosctl.engine import run
+from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.errors import ExitCode
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable, find_unused_facts
@@ -96,3 +97,19 @@ def test_the_preflight_of_a_new_host_needs_no_skipped_fact(cli, hosts, monkeypat
     monkeypatch.setattr("mesosctl.operations.setup.preflight.run_all_checks", run_all_checks)
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     assert "a1" in cli("bootstrap --limit a1,access", ExitCode.REFUSED).err  # a fake host has no memory or disk
+
+
+def test_the_preflight_reports_a_host_that_stops_answering(cli, hosts, monkeypatch):
+    def gather(cluster, host, execute, *, deep=False, **options):
+        if deep:
+            raise make_connection_lost_error(host.name)
+        return hosts._gather(cluster, host, execute, **options)
+
+    hosts["a1"].facts = replace(hosts["a1"].facts, enabled=frozenset())
+    monkeypatch.setattr(run, "gather", gather)
+    # Hosts that are listed by name are asked for their ordinary facts first.
+    monkeypatch.setattr("mesosctl.inspection.check.deep_survey.is_address", lambda _: False)
+    monkeypatch.setattr("mesosctl.operations.setup.preflight.run_all_checks", run_all_checks)
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+
+    assert "--accept ssh" in cli("bootstrap --limit a1,access", ExitCode.REFUSED).err
