@@ -61,7 +61,7 @@ home_restore_file() {
 	say "$1" changed "$_why"
 }
 
-# home_record LINE: adds a line to the manifest, which `home_abort` takes back.
+# home_record LINE: adds a line to the manifest. `home_abort` removes it again.
 home_record() {
 	recorded "$1" && return
 	record "$1" || unwritten "$_home_index" $S/manifest

@@ -14,7 +14,7 @@ manage() {
 }
 
 # apt_update INDEX: a broken source matters only if the installation fails. So apt's complaints are kept in _warned for
-# that case. With pauses between its retries, apt 2.6 can wait for ever on a dead list of mirrors.
+# that case. With pauses between its retries, apt 2.6 can wait forever on a dead list of mirrors.
 apt_update() {
 	patiently "$1" manage apt -o Acquire::Retries::Delay=false update || [ -z "$_late" ] ||
 		fail "$1" "apt-get cannot update the package lists$_late" "$_out"

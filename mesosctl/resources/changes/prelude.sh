@@ -12,7 +12,7 @@ apply_command() {
 
 # revert_command INDEX CHECK REVERT
 revert_command() {
-	_out=$( (eval "$3") 2>&1) || fail "$1" "cannot be taken back" "$_out"
+	_out=$( (eval "$3") 2>&1) || fail "$1" "cannot be undone" "$_out"
 	reread_manifest "$3"
 	say "$1" changed revert
 }
