@@ -123,13 +123,10 @@ class GoodVersions:
         if known is None:
             return []
 
-        # An instance in a crash loop is often still starting, so it would pass for a standby.
-        sample = [
-            instance
-            for instance in samples.get(known.configuration, ())
-            if not (self.assessor.is_crashing(instance) or record.is_added_by_move(instance))
-        ]
-        is_complete = len(sample) >= min(_SAMPLE_SIZE, release.target_instances if release else app.instances)
+        sample = [one for one in samples.get(known.configuration, ()) if not record.is_added_by_move(one)]
+        # An instance that keeps crashing or is being killed may have a closed port without being a standby.
+        steady = {one.id for one in sample if not (self.assessor.is_crashing(one) or self.assessor.is_leaving(one))}
+        is_complete = len(steady) >= min(_SAMPLE_SIZE, release.target_instances if release else app.instances)
         ports, shared_ports, unanswered = set(known.ports), set(known.shared_ports), []
 
         for index in range(len(list_port_identities(sample[0].app)) if sample else 0):
@@ -141,7 +138,7 @@ class GoodVersions:
             if by_state[PortState.PENDING] or not by_state[PortState.OPEN]:
                 continue
 
-            closed = by_state[PortState.CLOSED]
+            closed = [instance for instance in by_state[PortState.CLOSED] if instance.id in steady]
             has_standby = any(self.clock.now() - instance.since >= LISTEN_SECONDS for instance in closed)
             if index in shared_ports:
                 # A port stays shared if only the standbys have been stopped.

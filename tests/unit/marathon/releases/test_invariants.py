@@ -67,6 +67,25 @@ NAMED = {
         (Scale(4), Apply(WORKS, force=True)), Shape(has_volume=True, minimum_capacity=0.0)
     ),
     "a release follows a kill": Scenario((Kill(), Apply(HANGS)), Shape(minimum_capacity=0.5)),
+    "a new leader first probes an instance while it is killed": Scenario(
+        (Elect(), Wait(30), Kill(), Apply(HANGS)), Shape(first=SLOW)
+    ),
+    "only instances in a crash loop show the port": Scenario(
+        (Apply(CRASHES_LATE), Elect(is_earlier=True), Wait(38), Apply(WORKS), Wait(2), Apply(HANGS, force=True))
+    ),
+    "the record is rebuilt during a rollback": Scenario(
+        (
+            Apply(CRASHES_LATE),
+            Wait(30),
+            Apply(SLOW),
+            Elect(is_earlier=True),
+            Wait(8),
+            Apply(SLOW, CRASHES, force=True),
+            Wait(90),
+        ),
+        Shape(has_volume=True),
+        DEPENDENT,
+    ),
     "scaling down follows a kill": Scenario((Kill(), Scale(1)), Shape(first=SLOW)),
     "tasks have started while there was no leader": Scenario(
         (Apply(WORKS), Wait(2), Elect(after=100), Scale(3, force=True), Apply(HANGS, force=True))
