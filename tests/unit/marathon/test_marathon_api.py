@@ -268,18 +268,20 @@ def test_events_tell_the_trees_before_and_after_a_deployment(monkeypatch: pytest
 
     async def check(api: Api) -> None:
         told = api.context.bus.subscribe(frozenset({"deployment_info", "deployment_success"}), light=False)
-        await api("PUT", "/v2/groups", {"id": "/g", "apps": [APP | {"id": name, "instances": 0} for name in "ab"]})
-        before = api.context.marathon.root
-        await api("POST", "/v2/apps", APP | {"id": "/g/below/c", "instances": 0})
-        after = api.context.marathon.root
-        plans = {}
-        while len(plans) < 2:
-            kind, text = await told.next() or ("", b"")
-            plan = json.loads(text)["plan"]
-            if kind == "deployment_success":
-                plans[plan["version"]] = plan
-        assert plans[before.version]["target"] == group_json(before) == plans[after.version]["original"]
-        assert plans[after.version]["target"] == group_json(after)
+
+        async def deploy(*request):
+            # The bus keeps only the last plan's trees, so the events of two deployments must not alternate.
+            await api(*request)
+            while True:
+                kind, text = await told.next()
+                if kind == "deployment_success":
+                    return json.loads(text)["plan"], group_json(api.context.marathon.root)
+
+        apps = [APP | {"id": name, "instances": 0} for name in "ab"]
+        first, before = await deploy("PUT", "/v2/groups", {"id": "/g", "apps": apps})
+        second, after = await deploy("POST", "/v2/apps", APP | {"id": "/g/below/c", "instances": 0})
+        assert first["target"] == before == second["original"]
+        assert second["target"] == after
         assert sorted(written) == ["/g/a", "/g/b", "/g/below/c"]
 
     api_test(check)()
