@@ -136,6 +136,7 @@ class _Series:
         for path in reversed(previous.list_kept_backups(self.path)):
             with suppress(RefusedError):
                 kept = self._read_member(path)
-                if kept.made >= old.made and not previous.describe_loss(old, kept):
+                # A kept file has no number. If its time does not fit between the generations, the clock has jumped.
+                if old.made < kept.made < newer[-1].made and not previous.describe_loss(old, kept):
                     return
         raise RefusedError(previous.describe_loss(old, self.new))

@@ -180,3 +180,15 @@ def test_each_series_has_exactly_its_number_and_a_dropped_volume_costs_one_file(
         assert not backup.store(tmp_path / "file", 3, float(day)).spared
     names = Counter(path.name.partition("-")[0] for path in tmp_path.iterdir())
     assert names == {"file": 1, "file.older": 2, "file.kept": 1, "file.partial": 1, "file.partial.older": 2}
+
+
+@pytest.mark.parametrize("time_before_the_jump", [2.0, 100.0])
+def test_a_file_from_before_a_clock_jump_does_not_replace_a_newer_copy(tmp_path, time_before_the_jump):
+    file = tmp_path / "file"
+    for volumes, now in [("ab", time_before_the_jump), ("a", 1.0), ("ab", 2.0), ("ab", 3.0)]:
+        Backup(volumes=volumes).store(file, 2, now)
+    (newest_copy,) = tmp_path.glob("file.older-*")
+    file.unlink()
+
+    stored = Backup(volumes="a").store(file, 1, 4.0)
+    assert [spared.path for spared in stored.spared] == [newest_copy]
