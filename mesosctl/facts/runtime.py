@@ -13,7 +13,7 @@ from mesosctl.model.distribution import Bundle, Libraries, parse_libraries
 from mesosctl.support.frozen import frozen
 
 MARKER = ".mesosctl-archive"
-"""The file in an unpacked archive that has the archive's SHA-256."""
+"""The file in an unpacked archive whose first line is the archive's SHA-256."""
 
 
 @frozen(kw_only=True)

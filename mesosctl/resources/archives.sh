@@ -36,8 +36,9 @@ lacks_file() {
 				[ -e "$_listed" ] || [ -L "$_listed" ] || { printf %s "$_listed"; break; }
 			done
 		)
-	elif [ -f "$1/.mesosctl-sources" ]; then
-		_lacking=.mesosctl-contents
+	elif [ -f "$1/.mesosctl-archive" ]; then
+		# The marker's second line names the list, if the archive had one.
+		{ read -r _listed && read -r _lacking; } <"$1/.mesosctl-archive" || _lacking=
 	fi
 	[ -n "$_lacking" ]
 }

@@ -130,7 +130,7 @@ def test_a_flag_that_is_refused_takes_down_one_agent_only(cluster: Cluster) -> N
 @pytest.fixture
 def other_releases(cluster: Cluster, tmp_path: Path) -> list[dict[str, str]]:
     """Two tarballs of Mesos to name in the inventory: the bundle with one more file each."""
-    present = cluster.sh("h1", "cat /opt/mesos/current/.mesosctl-archive").strip()
+    present = cluster.sh("h1", "head -n 1 /opt/mesos/current/.mesosctl-archive").strip()
     [bundle] = Path(status_folder(cluster)).glob(f"bundles/{present}.tar.gz")
     found = []
     for number in (1, 2):

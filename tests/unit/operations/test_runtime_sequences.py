@@ -184,6 +184,12 @@ def test_an_upgrade_outlasts_an_interruption_a_repair_and_a_new_host(team):
     assert "no previous version on h3" in team.run(OLD, "rollback -y").stderr
 
 
+def test_a_runtime_without_both_of_its_descriptions_is_repaired(team):
+    team.damage("h1", ".mesosctl-sources")
+    team.damage("h1", ".mesosctl-contents")
+    assert team.run(OLD, "bootstrap -y").returncode == ExitCode.OK
+
+
 def test_an_interrupted_upgrade_whose_rollback_is_lost_can_be_finalized(team):
     team.run(NEW, "upgrade -y", interrupt_after=4)
     shutil.rmtree(team.hosts.path("h1", f"/opt/mesos/{team.read_runtimes()['h1'].kept}"))
