@@ -55,6 +55,10 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_pa
         ensemble = site.status()["ensemble"]
         assert (ensemble["verdict"], len(ensemble["missing"])) == ("degraded", 1)
 
+        site.edit(lambda document: document.pop("zookeeper"))
+        play(site, playbook=str(playbook))
+        assert not site.status()["ensemble"]["missing"]
+
 
 def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: LabFactory, tmp_path: Path) -> None:
     with cluster_of(make_lab, "own", {"h1": "master", "h2": "agent"}, ImageKind.BAKED, tmp_path) as site:
