@@ -88,7 +88,7 @@ class Site:
         await self.return_to(target)
 
         wrong = [name for name, build in self.running.items() if build not in (pinned, earlier[name])]
-        assert self._is_incomplete() == bool(wrong)
+        assert self.is_incomplete() == bool(wrong)
         assert not any(pinned in self.hosts[name].builds for name in wrong)
         if wrong and self.random.random() < 0.5:
             # Follow the advice: provide the build, and repeat the rollback without naming a version.
@@ -96,9 +96,9 @@ class Site:
                 host.builds.add(pinned)
             await self.return_to(self.marathon.images.list_earlier_builds(self.spec)[0].configuration)
             assert set(self.running.values()) == {pinned}
-            assert not self._is_incomplete()
+            assert not self.is_incomplete()
 
-    def _is_incomplete(self) -> bool:
+    def is_incomplete(self) -> bool:
         return WarningCode.WITHDRAWN_BUILD in [each.code for each in list_image_warnings(self.marathon, self.spec)]
 
     async def return_to(self, configuration: str) -> None:
@@ -149,5 +149,22 @@ def test_a_failed_pull_does_not_bring_back_a_withdrawn_build(seed: int, tmp_path
             assert site.running == {"a1": 1, "a2": 1}
         (warning,) = list_image_warnings(site.marathon, site.spec)
         assert "insecure-registries" in warning.fix
+
+    asyncio.run(scenario())
+
+
+def test_undoing_a_rollback_that_replaced_no_build_ends_its_warning(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        site = Site(Random(0), tmp_path)
+        site.random.sample = lambda names, count: names  # a1 starts first, so its build is pinned
+        site.registry.is_up = False
+        site.hosts["a1"].load(1)
+        for build in (2, 3):
+            site.hosts["a2"].load(build)
+            await site.release()
+
+        for target, is_incomplete in zip(site.releases, (True, False), strict=True):
+            await site.return_to(target)
+            assert (site.running, site.is_incomplete()) == ({"a1": 1, "a2": 3}, is_incomplete)
 
     asyncio.run(scenario())

@@ -149,9 +149,11 @@ class ImagePins:
             return []
 
         running, configurations = self.list_running_builds(spec), []
+        # An incomplete rollback can be undone even if it has replaced no build. Otherwise its warning would stay.
+        is_incomplete = present.is_restored and select_unexpected(running, present)
         for pin in self._history.get_history(spec.id).images:
             is_target = pin.mode is ImageMode.PINNED and (pin is not present or pin.is_restored)
-            if is_target and (not pin.image.is_same(present.image) or select_unexpected(running, pin)):
+            if is_target and (is_incomplete or not pin.image.is_same(present.image) or select_unexpected(running, pin)):
                 configurations.append(pin.configuration)
         return configurations
 
