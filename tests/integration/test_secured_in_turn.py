@@ -181,7 +181,8 @@ class Cluster:
             flags += ["--mesos_authentication", "--mesos_authentication_principal", "marathon"]
             flags += ["--mesos_authentication_secret_file", f"{self._folder}/secret"]
         if mode == STRICT:
-            flags += ["--disable_http", "--https_port", str(port), "--http_credentials", f"ops:{SECRETS['ops']}"]
+            flags += ["--disable_http", "--https_address", "127.0.0.1", "--https_port", str(port)]
+            flags += ["--http_credentials", f"ops:{SECRETS['ops']}"]
         return flags
 
     def _url(self, path: str, mode: str) -> str:
