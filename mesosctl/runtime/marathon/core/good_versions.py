@@ -10,6 +10,7 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import product
 
 from msgspec.structs import replace
 
@@ -31,6 +32,8 @@ from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECO
 
 _SAMPLE_SIZE = 10
 _SAME_START_SECONDS = 3.0
+_INHERITED_KILL_SECONDS = 30.0
+"""For this long, a closed port may belong to a task that the previous leader was killing, and not to a standby."""
 Samples = dict[str, list[Instance]]
 """Some running instances of each configuration."""
 
@@ -118,6 +121,7 @@ class GoodVersions:
 
     def survey_ports(self, app: RunSpec, samples: Samples) -> list[tuple[Instance, int]]:
         """Record on which ports the app's baseline listens. Return the instances and ports that have not answered."""
+        unanswered = self._correct_guessed_target(app, samples)
         record = self.records.get(app.id)
         release, known = record.open_release, record.baseline
         if known is None:
@@ -127,7 +131,7 @@ class GoodVersions:
         # An instance that keeps crashing or is being killed may have a closed port without being a standby.
         steady = {one.id for one in sample if not (self.assessor.is_crashing(one) or self.assessor.is_leaving(one))}
         is_complete = len(steady) >= min(_SAMPLE_SIZE, release.target_instances if release else app.instances)
-        ports, shared_ports, unanswered = set(known.ports), set(known.shared_ports), []
+        ports, shared_ports = set(known.ports), set(known.shared_ports)
 
         for index in range(len(list_port_identities(sample[0].app)) if sample else 0):
             by_state = defaultdict(list)
@@ -143,7 +147,9 @@ class GoodVersions:
             if index in shared_ports:
                 # A port stays shared if only the standbys have been stopped.
                 has_standby = bool(closed) or not is_complete
-            elif index not in ports:
+            elif index in ports:
+                has_standby &= self.assessor.get_seconds_connected() >= _INHERITED_KILL_SECONDS
+            else:
                 # An instance that was started clearly after those that listen may only need more time.
                 latest_start = max(instance.since for instance in by_state[PortState.OPEN]) + _SAME_START_SECONDS
                 has_standby |= any(instance.since <= latest_start for instance in closed)
@@ -157,6 +163,31 @@ class GoodVersions:
             record = replace(record, last_good=known)
         self.records.store(app.id, record)
         return unanswered
+
+    def _correct_guessed_target(self, app: RunSpec, samples: Samples) -> list[tuple[Instance, int]]:
+        """Make the oldest version that listens the target of a release. Return the ports that have not answered.
+
+        Without a good version, the target is merely the oldest one that runs, and that may hang.
+        """
+        record = self.records.get(app.id)
+        release, guess = record.open_release, record.baseline
+        if record.last_good or not guess or guess.ports or guess.shared_ports:
+            return []
+        if release is None or release.state == ReleaseState.ROLLING_BACK:
+            return []
+
+        for configuration, sample in samples.items():
+            if configuration == release.configuration and configuration != guess.configuration:
+                continue
+            ports = product(sample, range(len(list_port_identities(sample[0].app))))
+            by_state = {self.ports.query_state(*port): port for port in ports}
+            if PortState.OPEN in by_state:
+                if configuration > guess.configuration:
+                    self.records.change_release(app.id, target=self.records.keep_version(sample[0].app, None))
+                break
+            if PortState.PENDING in by_state:
+                return [by_state[PortState.PENDING]]
+        return []
 
     def _is_proven(self, sample: Sequence[Instance], seconds: float, ports_from: KnownVersion | None) -> bool:
         """Return whether all these instances work, one of them for `seconds`, and one listens on each shared port."""

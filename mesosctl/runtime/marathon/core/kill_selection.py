@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Sequence
 from mesosctl.runtime.marathon.core.offer_matching import get_field_value
 from mesosctl.runtime.marathon.core.structs import Assessment, Condition, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability
 
 _CONDITIONS_BY_KILL_ORDER = (
@@ -42,7 +43,7 @@ def select(
 
     1. The id is in `preferred`.
     2. The instance is not running.
-    3. It is less available.
+    3. It is less available, or else still on trial in a release.
     4. It runs another configuration than the one that a release would return to or, next, than `app`.
     5. It is in the largest group of a GROUP_BY constraint, such as the rack with the most instances.
     6. It is the youngest or the oldest, as the app's `killSelection` specifies.
@@ -52,7 +53,7 @@ def select(
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
     group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
 
-    def rank(instance: Instance) -> tuple[bool, int, int, bool, bool, list[int]]:
+    def rank(instance: Instance) -> tuple[bool, int, int, bool, bool, bool, list[int]]:
         # The lowest rank is killed first, so the sizes of the instance's groups are negated.
         negated_group_sizes = [
             -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
@@ -63,6 +64,7 @@ def select(
             instance.id not in preferred,
             _rank_condition(instance),
             _AVAILABILITY_BY_KILL_ORDER.index(assessment.state),
+            assessment.waits_for is not WaitsFor.STABLE,
             assessment.is_protected,
             is_current_configuration,
             negated_group_sizes,

@@ -99,7 +99,7 @@ class ReleaseRecords:
 
     def _rebuild_stopped_release(self, spec: RunSpec) -> None:
         """Protect the old instances that a deployment has left behind, if it was stopped under Marathon 0.8.0."""
-        oldest = min(self._list_running_definitions(spec), key=config_version, default=spec)
+        oldest = min(self._list_running_definitions(spec.id), key=config_version, default=spec)
         if config_version(oldest) < config_version(spec):
             release = Release(
                 id="",
@@ -113,10 +113,8 @@ class ReleaseRecords:
             )
             self._set(spec.id, ReleaseRecord(release=release))
 
-    def _list_running_definitions(self, new: RunSpec) -> list[RunSpec]:
-        """Return what the app's instances run, except for those that were launched for the definition `new`."""
-        instances = self._instances.list_by_app(new.id)
-        return [instance.app for instance in instances if instance.is_running and instance.app.version != new.version]
+    def _list_running_definitions(self, app_id: str) -> list[RunSpec]:
+        return [instance.app for instance in self._instances.list_by_app(app_id) if instance.is_running]
 
     def on_update(self, deployment: Deployment, app_ids: Collection[str], rolled_back: Collection[str] = ()) -> None:
         """Begin, continue or end the releases of these apps. The caller must store their histories."""
@@ -155,13 +153,18 @@ class ReleaseRecords:
         asks_for_outcome = policy is not None and (policy.rolls_back or policy.timeout_seconds > 0)
         if earlier and not asks_for_outcome:
             state = ReleaseState.DEPLOYING if earlier.state == ReleaseState.STOPPED else earlier.state
+            good, parked = record.last_good, None if earlier.target_instances else earlier.target
+            # The definition with which the app was parked may never have run, so a rollback must not start it.
+            if new.instances and good and parked and good.configuration < parked.configuration < earlier.configuration:
+                earlier = replace(earlier, target=good)
             return replace(earlier, state=state, deployment=deployment.id, target_instances=new.instances)
         if policy is None:
             return record.release
 
         is_replacing = earlier is not None and not earlier.added_since
         if is_replacing or self._instances.has_outdated(new) or (asks_for_outcome and not old.instances):
-            return self._begin_release(record, deployment, policy, old, new)
+            release = self._begin_release(record, deployment, policy, old, new)
+            return release if asks_for_outcome or policy.is_move else replace(release, target_instances=new.instances)
         if asks_for_outcome or policy.is_move:
             return replace(
                 self._begin_release(record, deployment, policy, old, new),
@@ -173,7 +176,7 @@ class ReleaseRecords:
     def _begin_release(
         self, record: ReleaseRecord, deployment: Deployment, policy: StartupCheck, old: RunSpec | None, new: RunSpec
     ) -> Release:
-        target, count = self._choose_target(record, old, new) if old else (None, 0)
+        target, count = self._choose_target(record, old) if old else (None, 0)
         earlier = record.open_release
         return Release(
             id=deployment.id,
@@ -186,8 +189,8 @@ class ReleaseRecords:
             earlier_stable_seconds=max(earlier.policy.stable_seconds, earlier.earlier_stable_seconds) if earlier else 0,
         )
 
-    def _choose_target(self, record: ReleaseRecord, old: RunSpec, new: RunSpec) -> tuple[KnownVersion | None, int]:
-        """Return the version and the number of instances to restore if the change from `old` to `new` fails."""
+    def _choose_target(self, record: ReleaseRecord, old: RunSpec) -> tuple[KnownVersion | None, int]:
+        """Return the version and the number of instances to restore if the successor of `old` fails."""
         earlier, good = record.open_release, record.last_good
         if not old.instances:
             return self.keep_version(old, record.baseline), 0
@@ -199,7 +202,7 @@ class ReleaseRecords:
             return good, old.instances
 
         # Nothing has proven good yet. Of the versions that run, the oldest is the one that no other could replace.
-        running = self._list_running_definitions(new)
+        running = self._list_running_definitions(old.id)
         if earlier and (not running or earlier.state == ReleaseState.FAILED):
             return None, old.instances
         return self.keep_version(min(running, key=config_version, default=old), ports_from=None), old.instances

@@ -86,6 +86,42 @@ NAMED = {
         Shape(has_volume=True),
         DEPENDENT,
     ),
+    "the record is rebuilt while the oldest version hangs": Scenario(
+        (
+            Apply(CRASHES_LATE, sender=PLAIN),
+            Wait(3),
+            Elect(is_earlier=True),
+            Wait(4),
+            Apply(HANGS),
+            Wait(10),
+            Apply(WORKS, force=True),
+            Wait(2),
+            Apply(HANGS, force=True),
+        )
+    ),
+    "a stop chooses between a version on trial and an older one": Scenario(
+        (
+            Apply(WORKS, stable=30),
+            Wait(25),
+            Kill(),
+            Apply(CRASHES_LATE, force=True, stable=30),
+            Wait(10),
+            Cancel(keep=True),
+        )
+    ),
+    "a parked app is changed twice and scaled up": Scenario(
+        (Kill(scale=True), Apply(SLOW, force=True), Apply(CRASHES, force=True), Scale(4, force=True)),
+        Shape(instances=1),
+    ),
+    "the record is rebuilt when only the new version is left": Scenario(
+        (Elect(is_earlier=True), Apply(HANGS), Apply(WORKS, CRASHES, force=True), Wait(3)), Shape(minimum_capacity=0.0)
+    ),
+    "the record is rebuilt after a stuck release was scaled": Scenario(
+        (Elect(is_earlier=True), Apply(HANGS), Scale(3, force=True), Elect(), Apply(HANGS, force=True))
+    ),
+    "a new leader does not know of a kill": Scenario(
+        (Apply(SLOW), Wait(22), Kill(), Elect()), Shape(first=SLOW, over_capacity=0.0)
+    ),
     "scaling down follows a kill": Scenario((Kill(), Scale(1)), Shape(first=SLOW)),
     "tasks have started while there was no leader": Scenario(
         (Apply(WORKS), Wait(2), Elect(after=100), Scale(3, force=True), Apply(HANGS, force=True))
