@@ -148,9 +148,10 @@ class Cluster:
     def _elect(self, step: steps.Elect) -> None:
         for _ in range(step.after):
             self._agents.advance()
-        if not self._leader.judges_releases:
-            self._referee.note_end_of_earlier_leader()
         self._leader = (EarlierLeader if step.is_earlier else Leader)(self._store, self._agents, self._check_kill)
+        if not self._referee.is_judging:
+            running = {one.task_id for id in APPS for one in self._marathon.instances(id) if one.is_running}
+            self._referee.note_end_of_earlier_leader(running)
         self._referee.is_judging = self._leader.judges_releases
 
     def _back_up(self) -> None:
@@ -246,6 +247,10 @@ class Cluster:
         for id, app in list(self._referee.apps.items()):
             if keep and id in affected:
                 self._referee.note_stop(id)
+                if not self._leader.judges_releases:
+                    # A known limit: 0.8.0 then keeps no trace of a move, so its new instances pass for standbys.
+                    leaving = (task for task in self._agents.list_tasks(id) if task.host == self._agents.deactivated)
+                    self._referee.requested_kills.update(task.id for task in leaving)
             elif self._marathon.apps[id].version != app.definition.version:
                 self._referee.check_cancellation(self._marathon.apps[id], is_plain=is_plain)
         self._observe_marathon()

@@ -13,6 +13,8 @@ from tests.unit.marathon.releases.steps import APPS, WEB, Sender
 
 PROOF_SECONDS = 45
 """After all instances have listened for this long, Marathon must know that their version works."""
+RELEARN_SECONDS = 30
+"""How long the slowest program needs to listen and to become stable."""
 PROBE_SECONDS = 3
 """The longest pause between two probes of a starting task. Marathon cannot know of a port that has opened since."""
 
@@ -73,9 +75,16 @@ class Referee:
         self.is_judging = True
         self._too_short_lived: set[tuple[str, str]] = set()
         """The apps and versions that crash sooner than their latest release allows."""
+        self._trial_seconds: dict[tuple[str, str], int] = {}
+        self._relearned_at = 0.0
+        """When the successor of Marathon 0.8.0 has had the time to rebuild its records."""
 
     def note_request(self, request: Request, definitions: Mapping[str, App]) -> None:
         for id, version in request.versions.items():
+            if request.sender is Sender.PLAIN:
+                # It ends the app's release, and with it the trials of earlier versions.
+                self._too_short_lived = {entry for entry in self._too_short_lived if entry[0] != id}
+            self._trial_seconds.setdefault((id, version), request.stable)
             self._too_short_lived.discard((id, version))
             if not request.can_pass(version) and version not in self.apps[id].worked:
                 self._too_short_lived.add((id, version))
@@ -84,6 +93,8 @@ class Referee:
             app = self._begin_version(definitions[id], request)
             app.must_roll_back = request.sender is Sender.WAITING and self.is_judging and app.definition.instances > 0
             app.is_unprotected = request.sender is Sender.PLAIN
+            # A plain deployment does not wait until the old instances have been probed.
+            app.is_forgotten |= app.is_unprotected and self._agents.now < self._relearned_at
 
     def note_scaling(self, definition: App) -> None:
         app = self.apps[definition.id]
@@ -94,12 +105,17 @@ class Referee:
     def note_stop(self, id: str) -> None:
         self.apps[id].is_stopped, self.apps[id].must_roll_back = True, False
 
-    def note_end_of_earlier_leader(self) -> None:
+    def note_end_of_earlier_leader(self, seen_running: set[str]) -> None:
+        """Note what the next leader cannot know. `seen_running` has the tasks that are stored as running."""
         self._too_short_lived.clear()
+        self._relearned_at = self._agents.now + RELEARN_SECONDS
         for id, app in self.apps.items():
             app.must_roll_back = False
             tasks = self._agents.list_tasks(id)
-            app.is_forgotten = not any(task.listens and task.program.is_sound for task in tasks)
+            # If only the newest version listens, the older ones may never have needed the port.
+            witnesses = [task for task in tasks if task.version != app.definition.cmd]
+            witnesses = witnesses or [task for task in tasks if task.id in seen_running]
+            app.is_forgotten |= not any(task.listens and task.program.is_sound for task in witnesses)
 
     def observe_tasks(self) -> None:
         """Note which versions work. Call this once a second."""
@@ -125,6 +141,9 @@ class Referee:
         others = [other for other in self._agents.list_tasks(task.app) if other is not task]
         trusts_processes = app.is_unprotected and not definition.healthChecks
         left = sum(other.runs if trusts_processes else self._works(other) for other in others)
+        # A stop forces a choice at once, and nobody can know which of two versions would have passed its trial.
+        if app.is_stopped and task.age - task.program.listens_after < self._trial_seconds[task.app, task.version]:
+            left = max(left, sum(other.listens for other in others))
         if left < minimum:
             self._object(task.app, Invariant.CAPACITY, f"a kill of {task.version} leaves {left} of {minimum}")
 
