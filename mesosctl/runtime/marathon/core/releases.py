@@ -245,6 +245,9 @@ class Releases:
         if app_id in self._watches or self.records.get(app_id).open_release:
             self.reconcile(app_id)
             return
+        if self.rollbacks.needs_last_good(app_id):
+            self._review_after(app_id, _RECHECK_SECONDS)
+            return
 
         with self.contain_errors(app_id, "find its last good version"):
             pause = self.good_versions.learn(app_id, self.core.specs.get(app_id), self.core.instances(app_id))

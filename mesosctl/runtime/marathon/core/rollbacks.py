@@ -68,6 +68,15 @@ class Rollbacks:
             return app_ids
         raise UnknownDeploymentError(id)
 
+    def needs_last_good(self, app_id: str) -> bool:
+        """Return whether a running deployment replaces an unproven version, which its cancellation must skip."""
+        good, present = self.records.get(app_id).last_good, self.core.specs.get(app_id)
+        if good is None or present is None:
+            return False
+        deployments = filter(None, map(self.deployments.get, self.core.list_deployment_ids(app_id)))
+        replaced = filter(None, (find_spec(deployment.original, app_id) for deployment in deployments))
+        return any(good.configuration < config_version(spec) < config_version(present) for spec in replaced)
+
     def plan_cancellation(self, id: str, *, wants_last_good: bool) -> tuple[Group, set[str]]:
         """Return the tree that undoes a deployment or a release, and the ids of the apps that are rolled back.
 

@@ -122,6 +122,17 @@ NAMED = {
     "a new leader does not know of a kill": Scenario(
         (Apply(SLOW), Wait(22), Kill(), Elect()), Shape(first=SLOW, over_capacity=0.0)
     ),
+    "a plain deployment over a bad release is cancelled late": Scenario(
+        (
+            Apply(CRASHES),
+            Apply(WORKS, SLOW, sender=PLAIN, force=True),
+            Wait(12),
+            Cancel(),
+            Apply(CRASHES_LATE, force=True, stable=30),
+        ),
+        Shape(has_health_check=True, minimum_capacity=0.0),
+        Shape(first=SLOW, depends_on_web=True),
+    ),
     "scaling down follows a kill": Scenario((Kill(), Scale(1)), Shape(first=SLOW)),
     "tasks have started while there was no leader": Scenario(
         (Apply(WORKS), Wait(2), Elect(after=100), Scale(3, force=True), Apply(HANGS, force=True))
