@@ -167,7 +167,7 @@ class GoodVersions:
     def _correct_guessed_target(self, app: RunSpec, samples: Samples) -> list[tuple[Instance, int]]:
         """Make the oldest version that listens the target of a release. Return the ports that have not answered.
 
-        Without a good version, the target is merely the oldest one that runs, and that may hang.
+        Without a good version, the first guess is the oldest running version, which may hang.
         """
         record = self.records.get(app.id)
         release, guess = record.open_release, record.baseline
