@@ -145,19 +145,19 @@ class ReleaseRecords:
         self, record: ReleaseRecord, deployment: Deployment, old: RunSpec | None, new: RunSpec
     ) -> Release | None:
         """Return the app's release after a change other than a rollback."""
-        policy, earlier = deployment.startup_check, record.open_release
-        if old is None or config_version(old) != config_version(new):
-            return self._begin_release(record, deployment, policy, old, new) if policy else None
+        if old is not None and config_version(old) == config_version(new):
+            return self._choose_after_scaling(record, deployment, old, new)
+        policy = deployment.startup_check
+        return self._begin_release(record, deployment, policy, old, new) if policy else None
 
-        # The change only scales the app.
+    def _choose_after_scaling(
+        self, record: ReleaseRecord, deployment: Deployment, old: RunSpec, new: RunSpec
+    ) -> Release | None:
+        """Return the app's release after a change that keeps its configuration."""
+        policy, earlier = deployment.startup_check, record.open_release
         asks_for_outcome = policy is not None and (policy.rolls_back or policy.timeout_seconds > 0)
         if earlier and not asks_for_outcome:
-            state = ReleaseState.DEPLOYING if earlier.state == ReleaseState.STOPPED else earlier.state
-            good, parked = record.last_good, None if earlier.target_instances else earlier.target
-            # The definition with which the app was parked may never have run, so a rollback must not start it.
-            if new.instances and good and parked and good.configuration < parked.configuration < earlier.configuration:
-                earlier = replace(earlier, target=good)
-            return replace(earlier, state=state, deployment=deployment.id, target_instances=new.instances)
+            return _continue_release(earlier, record.last_good, deployment, new.instances)
         if policy is None:
             return record.release
 
@@ -239,3 +239,14 @@ class ReleaseRecords:
             self._definitions[app_id] = needed
         self._history.set_releases(app_id, record)
         self._on_changed(app_id)
+
+
+def _continue_release(release: Release, good: KnownVersion | None, deployment: Deployment, instances: int) -> Release:
+    """Return an open release as part of the deployment that scales its app to `instances`."""
+    parked = None if release.target_instances else release.target
+    # The definition with which the app was parked may never have run, so a rollback must not start it.
+    if instances and good and parked and good.configuration < parked.configuration < release.configuration:
+        release = replace(release, target=good)
+
+    state = ReleaseState.DEPLOYING if release.state == ReleaseState.STOPPED else release.state
+    return replace(release, state=state, deployment=deployment.id, target_instances=instances)
