@@ -76,6 +76,8 @@ class Referee:
         self._too_short_lived: set[tuple[str, str]] = set()
         """The apps and versions that crash sooner than their latest release allows."""
         self._trial_seconds: dict[tuple[str, str], int] = {}
+        self._tried: set[tuple[str, str]] = set()
+        """The apps and versions of which Marathon must have seen an instance pass its trial."""
         self._relearned_at = 0.0
         """When the successor of Marathon 0.8.0 has had the time to rebuild its records."""
 
@@ -121,6 +123,7 @@ class Referee:
         """Note which versions work. Call this once a second."""
         for id, app in self.apps.items():
             app.worked.update(task.version for task in self._agents.list_tasks(id) if self._works(task))
+            self._tried.update((id, task.version) for task in filter(self._is_tried, self._agents.list_tasks(id)))
             # Apps that were released together are rolled back together, so none is proven before the others.
             is_settled = app.definition.instances and all(map(self._is_settled, self._list_released_with(id)))
             app.settled_seconds = app.settled_seconds + 1 if is_settled and self.is_judging else 0
@@ -144,6 +147,9 @@ class Referee:
         # A stop forces a choice at once, and nobody can know which of two versions would have passed its trial.
         if app.is_stopped and task.age - task.program.listens_after < self._trial_seconds[task.app, task.version]:
             left = max(left, sum(other.listens for other in others))
+        # Nor can anybody know that of two versions that were both given up during their trials.
+        if (task.app, task.version) not in self._tried and task.version != definition.cmd:
+            left = max(left, sum(one.listens if one.version != definition.cmd else self._works(one) for one in others))
         if left < minimum:
             self._object(task.app, Invariant.CAPACITY, f"a kill of {task.version} leaves {left} of {minimum}")
 
@@ -205,6 +211,10 @@ class Referee:
     def _works(self, task: Task) -> bool:
         """Return whether the task listens, and will not crash within the time that its release has to wait."""
         return task.listens and (task.app, task.version) not in self._too_short_lived
+
+    def _is_tried(self, task: Task) -> bool:
+        trial_seconds = self._trial_seconds.get((task.app, task.version), 0)
+        return task.listens and task.age > task.program.listens_after + trial_seconds + PROBE_SECONDS
 
     def _is_sound(self, id: str) -> bool:
         return get_program(self.apps[id].definition.cmd).is_sound

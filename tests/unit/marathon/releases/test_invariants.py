@@ -109,6 +109,9 @@ NAMED = {
             Cancel(keep=True),
         )
     ),
+    "a cancellation chooses between two untried versions": Scenario(
+        (Apply(CRASHES_LATE, stable=30), Kill(), Wait(3), Apply(WORKS, force=True), Wait(8), Cancel())
+    ),
     "a parked app is changed twice and scaled up": Scenario(
         (Kill(scale=True), Apply(SLOW, force=True), Apply(CRASHES, force=True), Scale(4, force=True)),
         Shape(instances=1),
