@@ -269,6 +269,23 @@ def test_marathon_rolls_back_for_a_cancelled_job_and_its_repetition_reports_that
     assert [each["id"] for each in cli.get("/v2/apps/job/tasks")["tasks"]] == [task["id"]]
 
 
+def test_every_rollback_of_a_failing_release_keeps_the_working_instances_and_their_number(cli: Cli) -> None:
+    cli("run", "-", "--stable", "0", given=sleeper("again"))
+    (task,) = cli.get("/v2/apps/again/tasks")["tasks"]
+
+    def release(**change: object) -> None:
+        cli.marathon.request("PUT", "/v2/apps/again?stableSeconds=100&force=true", change, **LOGIN)
+
+    for attempts in (1, 1, 2):
+        for attempt in range(attempts):
+            release(cmd=f"exit {attempt + 1}")
+        assert "unless still running that version" in cli("rollback", "again", "--stable", "0")
+        assert [each["id"] for each in cli.get("/v2/apps/again/tasks")["tasks"]] == [task["id"]]
+
+    release(cmd="exit 3", instances=2)
+    assert "/again is rolled back: 2 of 2 running" in cli("rollback", "again", "--stable", "0")
+
+
 def test_errors_name_their_fields(cli: Cli) -> None:
     told = cli("run", "-", given=sleeper("wrong", cpus=-1, instances=-1), code=ExitCode.FAILED)
     assert "  /cpus: " in told

@@ -18,7 +18,7 @@ from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.times import format_ago
-from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.cli.output.verdict import accept_mistake_option, show_consequences
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
@@ -77,9 +77,7 @@ def rollback(
 
 class AppRollbackView(AppsView[AppRollbackPlan]):
     def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print the version that the app returns to, and the diff. Return whether there is a change
-        (`plan.pending`).
-        """
+        """Print the version that the app returns to, the diff and the consequences."""
         if not plan.pending:
             echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
@@ -91,7 +89,10 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
         show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
         if not change.fields:
             echo("  it will run the image that its tag had then")
-        return True
+
+        condition = ", unless still running that version" if plan.deployment_id_to_cancel else ""
+        show_consequences(plan.verdict, change.id, dry_run=dry_run, restart_condition=condition)
+        return False
 
     def build_app_fields(self, plan: AppRollbackPlan, change: SpecChange) -> Fields:
         """Return extra fields for the app's entry in the JSON or YAML output."""

@@ -22,11 +22,14 @@ accept_mistake_option = click.option(
 )
 
 
-def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
-    """Print the consequences for one app, pod or job, indented below the heading that the caller has printed."""
+def show_consequences(verdict: Verdict, id: str, *, dry_run: bool, restart_condition: str = "") -> None:
+    """Print the consequences for one app, pod or job, indented below the heading that the caller has printed.
+
+    `restart_condition` is appended to the line that announces restarts.
+    """
     for consequences in verdict.consequences:
         if consequences.id == id:
-            for line, colour in _describe_consequences(consequences, "would" if dry_run else "will"):
+            for line, colour in _describe_consequences(consequences, "would" if dry_run else "will", restart_condition):
                 echo(f"  {line}", escape=True, colour=colour)
 
 
@@ -49,7 +52,9 @@ def build_findings_document(verdict: Verdict) -> list[dict[str, object]]:
     return [_build_finding_document(kind, finding) for kind, findings in kinds.items() for finding in findings]
 
 
-def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tuple[str, str | None]]:
+def _describe_consequences(
+    consequences: Consequences, will: str, restart_condition: str = ""
+) -> Iterator[tuple[str, str | None]]:
     """Yield a line and its colour for each consequence: losses in red, then gains, changed volumes and restarts.
 
     `will` is the word "will", or "would" in a dry run.
@@ -85,7 +90,7 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
             yield f"the volume {change.path} {will} grow from {change.size_before} to {change.size} MB", None
     # If the user has asked for a restart, there is no need to announce it as a consequence.
     if consequences.restarts and consequences.action != "restart":
-        yield f"{plural(consequences.restarts, 'instance')} {will} be restarted", None
+        yield f"{plural(consequences.restarts, 'instance')} {will} be restarted{restart_condition}", None
 
 
 def _build_finding_document(kind: str, finding: Finding) -> dict[str, object]:

@@ -115,7 +115,8 @@ class VersionHistory:
         diagnosis = present.answer.diagnosis
         self.last_good = diagnosis.last_good if diagnosis else ""
         """The last version that worked, or "" if Marathon does not know it."""
-        self._release = diagnosis.release if diagnosis else None
+        release = diagnosis.release if diagnosis else None
+        self.unfinished_release = release if release and release.state in _UNFINISHED else None
 
         self.failed = self._find_versions_with_events(*_FAILURES)
         """The versions whose instances have crashed or were unhealthy, or whose deployment was cancelled."""
@@ -190,8 +191,7 @@ class VersionHistory:
         worked, and A if C failed.
         """
         # While a release has not succeeded, Marathon knows what worked before it, however many attempts lie between.
-        release = self._release
-        last_good = release.rollback_version if release and release.state in _UNFINISHED else ""
+        last_good = self.unfinished_release.rollback_version if self.unfinished_release else ""
         if last_good and not _is_same_except_instances(self._present, self.fetch_definition(last_good)):
             return last_good
 

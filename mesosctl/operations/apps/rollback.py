@@ -136,13 +136,17 @@ def _is_undone_by_cancelling(
 ) -> bool:
     """Return whether cancelling the running `deployment` would lead exactly to `version`.
 
-    All of these must hold:
+    For a release, Marathon says where cancelling leads. Otherwise, all of these must hold:
 
     - The deployment produced the latest version, and `version` is the version just before the latest.
     - That version has worked, if Marathon knows which one has. Cancelling leads to the last good version.
     - The deployment created no app or pod.
     - Both versions have the same number of instances.
     """
+    release = history.unfinished_release
+    if release and release.rollback_version == version and release.deployment == deployment.id:
+        return release.rollback_instances == specs.instances_of(change.before)
+
     if history.last_good and not history.have_same_definition(history.last_good, version):
         return False
     keeps_instances = specs.instances_of(history.fetch_definition(version)) == specs.instances_of(change.before)

@@ -622,6 +622,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             is_move=self.policy.is_move,
             deployment=self.deployment,
             rollback_version=self.target.version if self.target else "",
+            rollback_instances=self.target_instances,
             failed_app=self.failed_app,
             reason=self.reason,
             symptom=self.symptom,

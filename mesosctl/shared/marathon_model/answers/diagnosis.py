@@ -242,6 +242,8 @@ class ReleaseStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The latest deployment that has worked on the release or its rollback."""
     rollback_version: str = ""
     """The version that a rollback restores, or "" if there is none."""
+    rollback_instances: int = 0
+    """The number of instances that a rollback restores."""
     failed_app: str = ""
     """The app that made the release fail. It may be another app of the same request."""
     reason: str = ""
