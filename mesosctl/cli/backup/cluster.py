@@ -487,7 +487,9 @@ def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     if kept := [name for name in trees.list_other_trees(data) if name not in plan.others]:
         yield f"of these, {list_some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:
-        yield click.style(f"replaces {list_some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
+        yield click.style(
+            f"replaces or removes {list_some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red"
+        )
 
     running = plural(trees.count_running_tasks(data).total(), "running task")
     if plan.migration:

@@ -115,7 +115,7 @@ class Contents(msgspec.Struct, frozen=True):
 
     @property
     def when(self) -> str:
-        return time.strftime("%Y-%m-%d %H:%M", time.localtime(self.made))
+        return time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(self.made))
 
 
 @contextmanager
