@@ -102,8 +102,10 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
             return
         if outcome.canary_failure:
             echo(f"\n{versions.describe_canary_failure(outcome.canary_failure, 'upgrade')}", wrap=True)
+        elif code is ExitCode.OK and not self.session.context.selects_all_hosts:
+            echo(f"\nNext: mesosctl upgrade, for the other hosts, or {ROLLBACK_COMMAND}", wrap=True)
         elif code is ExitCode.OK:
-            echo(f"\nNext: {FINALIZE_COMMAND}, or {ROLLBACK_COMMAND}", wrap=True)
+            echo(f"\nNext: mesosctl doctor, and then {FINALIZE_COMMAND} or {ROLLBACK_COMMAND}", wrap=True)
         else:
             echo(f"\nNext: run this again, or roll back: {ROLLBACK_COMMAND}", wrap=True)
 
@@ -155,12 +157,11 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
         super().show_plan(plan, dry_run=dry_run)
 
     def show_advice(self, plan: RollbackPlan, outcome: Outcome | None, code: ExitCode) -> None:
-        if plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
-            echo("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.", wrap=True)
-            echo(
-                f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLLBACK_COMMAND}'}",
-                wrap=True,
-            )
+        if plan.hosts and code is ExitCode.FAILED:
+            echo(f"\nNext: run this again: {ROLLBACK_COMMAND}", wrap=True)
+        elif plan.hosts and code is ExitCode.OK:
+            echo("\nGo back to the previous mesosctl and inventory too, or `bootstrap` will upgrade again.", wrap=True)
+            echo("\nNext: mesosctl status", wrap=True)
 
 
 class FinalizeView(ReportView[FinalizePlan, Outcome]):

@@ -74,7 +74,8 @@ def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
     permanent (`--finalize`) or rolls it back.
     """
     if unfinished := unfinished_upgrade.find_problems(hosts):
-        yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
+        for problem in unfinished:
+            yield f"Unfinished upgrade or rollback on {host_list(problem.hosts, 60)}: {problem.text}"
         yield f"  → {unfinished_upgrade.FINISH}"
     elif upgraded := [host for host in hosts if host.former_version]:
         # Hosts that run only ZooKeeper are skipped, because they have no Mesos version.

@@ -17,12 +17,14 @@ from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
+from mesosctl.model.report import Action, Report
 from mesosctl.model.vault import AGENT
 from mesosctl.operations.access.users import STEP as USERS_STEP
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, add_dry_run, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.parts.services import make_stop_step
+from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.text import host_list
@@ -55,7 +57,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
     def plan(self, context: ClusterReader) -> RollbackPlan:
         """Plan the rollback of the upgraded hosts.
 
-        Raises RefusedError if there is no upgrade, or if the upgrade cannot be undone.
+        Raises RefusedError if there is no upgrade, if it cannot be undone, or if a restart would cost a quorum.
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
@@ -73,6 +75,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         cluster = context.cluster
         steps = _build_steps(cluster, former, statuses)
         plan = plan_steps(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
+        if context.unreachable and (report := add_dry_run(plan).report):
+            require_spare_voter(context, _list_working_roles_to_restart(report, statuses))
 
         losses = [
             *_warn_of_lost_settings(cluster, former.missing_features),
@@ -92,6 +96,13 @@ class Rollback(Operation[RollbackPlan, Outcome]):
 
     def apply(self, plan: RollbackPlan, context: ClusterWriter) -> Outcome:
         return Outcome(report=context.on(*plan.hosts).apply_steps(plan.steps, diff=context.diff, release_locks=True))
+
+
+def _list_working_roles_to_restart(dry_run: Report, statuses: Mapping[str, HostStatus]) -> list[Role]:
+    """Return the roles whose service the rollback restarts, unless it is broken somewhere and may need that repair."""
+    restarted = {result.subject for _, result in dry_run.results() if Action.RESTART in result.actions}
+    broken = {role for host in statuses.values() for role, found in host.standings.items() if not found.state.works}
+    return [each.role for each in COMPONENTS if each.service in restarted and each.role not in broken]
 
 
 def _find_lost_components(cluster: Cluster, missing_features: Collection[str]) -> list[Component]:

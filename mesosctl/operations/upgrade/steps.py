@@ -53,7 +53,7 @@ from mesosctl.tasks.zookeeper import package as zookeeper_package
 
 KEEP = Stage("keep", "Files of the current version, kept for a rollback", ())
 RESTORE = Stage("restore", "Files of the previous version", ())
-PROGRAMS = Stage("programs", "Programs of the previous version", ())
+PROGRAMS = Stage("programs", "Links to the programs", ())
 CLOSE = Stage("cleanup", "Firewall rules of the previous version", ())
 DISCARD = Stage("finish", "Copies of the previous version's files", ())
 LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", ())
@@ -199,7 +199,9 @@ def lock_out_step() -> Step:
     Those releases would otherwise downgrade the host silently. The file contains a format number, 2.
     """
     mark = Command(
-        name="mark against mesosctl 0.3 and earlier", check=f"[ -e {FORMAT_FILE} ]", apply=f"echo 2 >{FORMAT_FILE}"
+        name="protection from a downgrade by mesosctl 0.3 or earlier",
+        check=f"[ -e {FORMAT_FILE} ]",
+        apply=f"echo 2 >{FORMAT_FILE}",
     )
     return Step(LOCK_OUT, lambda cluster, host, facts: [mark])
 

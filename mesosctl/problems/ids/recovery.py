@@ -63,10 +63,10 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "no-spare-voter",
-        meaning="`mesosctl upgrade` restarts the ZooKeeper servers and masters one at a time. So many are already "
+        meaning="Upgrades and rollbacks restart the ZooKeeper servers and masters one at a time. So many are already "
         "unreachable that one restart would leave no majority, and the cluster could not start or replace tasks.",
         advice="Bring the unreachable hosts back. If they are permanently lost, run `mesosctl remove HOST --force` or "
-        "`mesosctl replace OLD NEW --force` first.",
+        "`mesosctl replace OLD NEW --force` first. After that, an earlier upgrade can no longer be rolled back.",
     ),
     declare(
         IdKind.REFUSAL,
