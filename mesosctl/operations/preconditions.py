@@ -59,7 +59,7 @@ def require_spare_voter(context: ClusterReader, restarted_roles: Collection[Role
     """Raise RefusedError if a service such as ZooKeeper would lose its quorum while one of its hosts restarts.
 
     The hosts of such a service are called "voters". If some voters are already unreachable, the others may be only a
-    bare majority, so that no voter can be spared for a restart.
+    bare majority, so that no voter can be spared for a restart. Only the `restarted_roles` are checked.
     """
     quorum_roles = {stage.quorum_role for stage in STAGES}.intersection(restarted_roles)
     refusals = []

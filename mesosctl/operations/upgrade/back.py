@@ -57,7 +57,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
     def plan(self, context: ClusterReader) -> RollbackPlan:
         """Plan the rollback of the upgraded hosts.
 
-        Raises RefusedError if there is no upgrade, if it cannot be undone, or if a restart would cost a quorum.
+        Raises RefusedError if no host was upgraded, if the upgrade cannot be undone, or if ZooKeeper or the masters
+        would lose their quorum during a restart.
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
@@ -99,7 +100,10 @@ class Rollback(Operation[RollbackPlan, Outcome]):
 
 
 def _list_working_roles_to_restart(dry_run: Report, statuses: Mapping[str, HostStatus]) -> list[Role]:
-    """Return the roles whose service the rollback restarts, unless it is broken somewhere and may need that repair."""
+    """Return the roles whose service works on all these hosts, and would be restarted by the rollback.
+
+    A broken service is left out, because the rollback may be the only way to repair it.
+    """
     restarted = {result.subject for _, result in dry_run.results() if Action.RESTART in result.actions}
     broken = {role for host in statuses.values() for role, found in host.standings.items() if not found.state.works}
     return [each.role for each in COMPONENTS if each.service in restarted and each.role not in broken]

@@ -147,7 +147,7 @@ class Referee:
         # A stop forces a choice at once, and nobody can know which of two versions would have passed its trial.
         if app.is_stopped and task.age - task.program.listens_after < self._trial_seconds[task.app, task.version]:
             left = max(left, sum(other.listens for other in others))
-        # Nor can anybody know that of two versions that were both given up during their trials.
+        # If two versions were both abandoned during their trials, Marathon cannot know which one would crash later.
         if (task.app, task.version) not in self._tried and task.version != definition.cmd:
             left = max(left, sum(one.listens if one.version != definition.cmd else self._works(one) for one in others))
         if left < minimum:
