@@ -29,7 +29,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
-from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version
+from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version, parse_runtime_version
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.sections.ingress import Ingress
@@ -133,7 +133,7 @@ def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Fac
     own_version = find_runtime_version(cluster, facts[host.name])
     versions = {own_version} if own_version else {find_runtime_version(cluster, other) for other in facts.values()}
 
-    if others := sorted(versions - {"", __version__}):
+    if others := sorted(versions - {"", __version__}, key=parse_runtime_version):
         return f"the hosts run release {others[0]}, and this is mesosctl {__version__}, which writes other files"
     return ""
 

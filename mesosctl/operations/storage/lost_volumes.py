@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
@@ -20,7 +19,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 from mesosctl.support.text import plural
-from mesosctl.tasks.mesos.package import find_runtime_version
+from mesosctl.tasks.mesos.package import find_runtime_version, parse_runtime_version
 
 _FIRST_HOLDING_VERSION = (0, 9)
 _CANNOT_HOLD = "this Marathon cannot keep an instance stopped after its volume is lost; nothing was changed"
@@ -51,7 +50,7 @@ def require_holding_servers(context: ClusterReader) -> None:
     """Like `require_holding_leader`, but judge by the installed versions. Without a quorum, there is no leader."""
     for host in context.cluster.with_role(Role.MARATHON):
         version = find_runtime_version(context.cluster, context.facts[host.name])
-        if tuple(map(int, re.findall(r"\d+", version))) < _FIRST_HOLDING_VERSION:
+        if parse_runtime_version(version) < _FIRST_HOLDING_VERSION:
             raise RefusedError(_CANNOT_HOLD, where=host.name, fix=f"{_START_EMPTY_ADVICE}, and restore them afterwards")
 
 

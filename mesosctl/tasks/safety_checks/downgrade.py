@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 
 from mesosctl import __version__
@@ -11,7 +10,7 @@ from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosKind
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
-from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
+from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime, parse_runtime_version
 from mesosctl.tasks.mesos.tarball import APACHE
 
 
@@ -21,11 +20,12 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     `facts` should include the servers outside the run, so that a new host does not join with the older version.
     """
     versions = {name: find_runtime_version(cluster, host_facts) for name, host_facts in facts.items()}
-    newer = {name: version for name, version in versions.items() if _parse(version) > _parse(__version__)}
+    own_version = parse_runtime_version(__version__)
+    newer = {name: version for name, version in versions.items() if parse_runtime_version(version) > own_version}
     if not newer or not installs_own_runtime(cluster) or _replaces_apache(cluster, facts):
         return
 
-    newest = max(newer.values(), key=_parse)
+    newest = max(newer.values(), key=parse_runtime_version)
     yield Problem(
         "downgrade",
         (),
@@ -35,12 +35,6 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         "Make a backup before any other downgrade, because the older version may be unable to read the stored data",
         may_be_accepted=True,
     )
-
-
-def _parse(version: str) -> tuple[int, ...]:
-    """Return the three numbers that a version begins with, or () if it has another form."""
-    match = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
-    return tuple(map(int, match.groups())) if match else ()
 
 
 def _replaces_apache(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:

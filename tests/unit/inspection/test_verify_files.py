@@ -106,6 +106,15 @@ def test_a_host_without_the_runtime_has_the_release_of_the_others(installed):
     assert "release 0.6.0" in compare()["a1"].omission
 
 
+def test_the_oldest_of_several_releases_is_reported(installed, monkeypatch):
+    monkeypatch.setattr("mesosctl.verify.managed_files.__version__", "0.11.0")
+    second_agent = "  a2: {address: 10.0.0.5, roles: [agent]}\n"
+    Path("inventory.yaml").write_text(INVENTORY.replace("proxy:", f"{second_agent}proxy:"))
+    set_release(installed["m1"], "0.10.0")
+    set_release(installed["a2"], "0.9.0")
+    assert "release 0.9.0" in compare()["a1"].omission
+
+
 def test_an_unfinished_upgrade_is_not_compared(installed):
     installed["a1"].facts = replace(installed["a1"].facts, upgrading=True)
     assert "an upgrade is unfinished" in compare()["a1"].omission

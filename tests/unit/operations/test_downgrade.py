@@ -41,6 +41,21 @@ def test_a_newer_release_that_is_not_in_use_does_not_count(cli, hosts, version):
     assert "downgrade" not in cli("bootstrap -y").err
 
 
+@pytest.mark.parametrize(
+    ("own", "installed", "code"), [("0.10.0", "0.9.0", ExitCode.OK), ("0.9.0", "0.10.0", ExitCode.REFUSED)]
+)
+def test_0_10_is_newer_than_0_9(cli, hosts, monkeypatch, own, installed, code):
+    monkeypatch.setattr(downgrade, "__version__", own)
+    install(hosts["m2"], installed)
+    assert ("downgrade" in cli("bootstrap -y", code).err) == (code == ExitCode.REFUSED)
+
+
+def test_the_newest_of_several_versions_is_recommended(cli, hosts):
+    install(hosts["m1"], "0.9.0")
+    install(hosts["m2"], "0.10.0")
+    assert "install mesosctl 0.10.0" in cli("bootstrap -y", ExitCode.REFUSED).err
+
+
 def test_an_older_mesosctl_does_not_finalize(cli, hosts):
     install(hosts["m2"], "0.8.1")
     assert "install mesosctl 0.8.1" in cli("upgrade --finalize -y", ExitCode.REFUSED).err
