@@ -1,1 +1,1 @@
-"""Helpers of `test_site_edits.py`: a host in a chroot, and the edits of its administrator."""
+"""Helpers for tests of shared files: a host in a chroot, and the edits of its administrator."""

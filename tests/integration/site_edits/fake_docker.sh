@@ -33,5 +33,5 @@ case "${0##*/} $*" in
 'docker events'*) cat /run/events ;;
 'docker info'*Swarm*) echo "$(live_restore) inactive 20.10.24 0" ;;
 'docker info'*LiveRestore*) live_restore ;;
-'docker info'*Mirrors*) cat /run/loaded ;;
+'docker info'*Mirrors* | 'docker info'*LoggingDriver*) cat /run/loaded ;;
 esac
