@@ -96,6 +96,11 @@ def _build_member_query(cluster: Cluster, host: Host) -> str:
     might be in the quorum, so its state is `unknown`. An expired certificate takes precedence over the mode.
     """
     print_mode = f"{build_srvr_command(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'"
+    # A server closes a port for its peers for good after errors, such as a lack of file descriptors. No restarted
+    # follower can join such a leader, so it counts as broken and restarts first.
+    ports = (cluster.zookeeper.peer_port, cluster.zookeeper.election_port)
+    listens = " && ".join(f"""[ -n "$(ss -Hltn 'sport = :{port}' || echo unknown)" ]""" for port in ports)
+    print_mode = f'_mode=$({print_mode}); if [ "$_mode" != leader ] || {{ {listens}; }}; then printf %s "$_mode"; fi'
     if get_phase(cluster) < TlsPhase.USED or len(cluster.with_role(Role.ZOOKEEPER)) == 1:
         return print_mode
 

@@ -217,6 +217,23 @@ def test_ready_is_a_command_of_both_shells() -> None:
         assert run.stdout == b""
 
 
+@pytest.mark.parametrize(
+    ("mode", "ss", "state"),
+    [
+        ("leader", "echo LISTEN", "leader"),
+        ("leader", "return 127", "leader"),
+        ("leader", "case $2 in *2888) echo LISTEN ;; esac", ""),
+        ("leader", "case $2 in *3888) echo LISTEN ;; esac", ""),
+        ("follower", ":", "follower"),
+    ],
+)
+def test_a_leader_that_no_follower_can_join_counts_as_broken(mode, ss, state) -> None:
+    (service,) = zookeeper_service.resources(CLUSTER, SERVER, DEBIAN)
+    assert isinstance(service, Service)
+    fakes = f"timeout() {{ echo Mode: {mode}; }}; ss() {{ {ss}; }}"
+    assert subprocess.check_output(["sh", "-c", f"{fakes}; {service.member}"], text=True) == state
+
+
 def test_stages_list_each_component_once_and_in_order() -> None:
     names = [name for stage in tasks.STAGES for name in stage.components]
     assert len(names) == len(set(names))
