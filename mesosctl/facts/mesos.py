@@ -22,14 +22,20 @@ from mesosctl.support.frozen import frozen
 
 MESOS_FLAGS = (
     *("work_dir", "quorum", "registry", "port", "hostname", "domain", "attributes", "resources", "default_role"),
-    *("ip", "advertise_ip"),
+    *("ip", "advertise_ip", "advertise_port", "authenticate_http_readonly", "whitelist"),
     *("containerizers", "launcher", "runtime_dir", "cgroups_root", "cgroups_hierarchy", "recover"),
     *("authenticate_frameworks", "authenticate_http_frameworks", "authenticate_agents"),
     *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key", "volume_retention"),
     *("logins", "recovery_timeout", "reserved_memory"),
 )
 """The flags of masters and agents that the safety checks compare. The values of these flags contain no secrets."""
+MARATHON_ACCESS_FLAGS = (
+    *("hostname", "framework_name", "disable_http"),
+    *("http_address", "http_port", "https_address", "https_port"),
+)
+"""The flags that say where and under which name a Marathon can be found."""
 MARATHON_FLAGS = (
+    *MARATHON_ACCESS_FLAGS,
     "mesos_authentication_principal",
     "failover_timeout",
     "internal_store_backend",
@@ -40,6 +46,7 @@ MARATHON_FLAGS = (
     "group_users",
     "mesos_user",
     "enable_features",
+    "default_accepted_resource_roles",
 )
 """The flags of Marathon that the safety checks compare."""
 
@@ -92,6 +99,8 @@ class MesosFacts:
     """None if the host has no master. Likewise, `agent` and `marathon` are None if the host lacks them."""
     agent: ServiceConfiguration | None = None
     marathon: ServiceConfiguration | None = None
+    marathon_login_home: str = ""
+    """The folder in which Marathon is installed, if its file of credentials has a password for its API."""
     logins: LoginFacts = LoginFacts()
     users: Users = ()
     """The host's copy of the user accounts for the cluster's APIs."""
@@ -112,6 +121,8 @@ class MesosFacts:
     """
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
+    unstarted_tasks: frozenset[str] = frozenset()
+    """Those of the `tasks` that have not reported any status, because their executor has never reached the agent."""
     grouped_tasks: tuple[str, ...] = ()
     """Ids of the tasks that may share an executor with other tasks.
 
@@ -160,6 +171,11 @@ class MesosFacts:
     """The OS packages that mesosctl has installed, for whatever role."""
 
     @property
+    def started_tasks(self) -> tuple[str, ...]:
+        """The tasks that a change could interrupt."""
+        return tuple(task for task in self.tasks if task not in self.unstarted_tasks)
+
+    @property
     def volumes(self) -> int:
         """The number of persistent volumes."""
         return len(self.volume_paths)
@@ -198,6 +214,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         master=_parse_configuration(answer, "mesos-master"),
         agent=_parse_configuration(answer, "mesos-agent"),
         marathon=_parse_configuration(answer, "marathon"),
+        marathon_login_home=answer.first("marathon_login_home"),
         # The script prints the names of the `LoginFacts` fields that are true, such as `uses_own`.
         logins=LoginFacts(**dict.fromkeys(answer.all("mesos_login"), True)),
         users=_parse_user_list(answer),
@@ -206,6 +223,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         masters=tuple(line.strip() for line in answer.all("mesos_address")),
         registered_as=answer.first("mesos_registered_as"),
         tasks=tuple(answer.all("mesos_task")),
+        unstarted_tasks=frozenset(answer.all("mesos_unstarted")),
         grouped_tasks=tuple(answer.all("mesos_grouped")),
         owners={task: framework for framework, task in answer.pairs("mesos_owner")},
         recovery_timeouts={task: float(seconds) for seconds, task in answer.pairs("mesos_waits")},

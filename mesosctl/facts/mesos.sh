@@ -179,7 +179,8 @@ for _program in mesos-master mesos-agent; do
 			# its executors use the port that it last ran with, whatever the file has said since
 			read -r _info <"$_dir/meta/slaves/latest/slave.info" || :
 			case $_info in *'"hostname":"'*) _name=${_info#*'"hostname":"'} && note mesos_registered_as "${_name%%\"*}" ;; esac
-			case $_info in *'"port":'*) _info=${_info#*'"port":'} && tell mesos_flag "$_program MESOS_port=${_info%%[!0-9]*}" ;; esac
+			case $_flags in *MESOS_advertise_port=* | *MESOS_ADVERTISE_PORT=*) _flag=advertise_port ;; *) _flag=port ;; esac
+			case $_info in *'"port":'*) _info=${_info#*'"port":'} && tell mesos_flag "$_program MESOS_$_flag=${_info%%[!0-9]*}" ;; esac
 			;;
 		*) tell mesos_checkpoint apache ;;
 		esac
@@ -192,6 +193,7 @@ for _program in mesos-master mesos-agent; do
 			for _task in "$_run"/tasks/*; do
 				[ -d "$_task" ] || continue
 				note mesos_task "${_task##*/}"
+				[ -s "$_task/task.updates" ] || note mesos_unstarted "${_task##*/}"
 				note mesos_owner "${_framework##*/} ${_task##*/}"
 				[ -z "$_waits" ] || note mesos_waits "$_waits ${_task##*/}"
 				# the executor of a single task has its name
@@ -258,6 +260,7 @@ if [ -f "$_start" ]; then
 	sed -E -n "s/^	--(($marathon_flags)( |\$))/$n marathon_flag \1/p" "$_start"
 	_environment=
 	[ ! -f "$_home/conf/credentials.env" ] || _environment=$(mesos_read "$_home/conf/credentials.env")
+	case $_environment in *MARATHON_HTTP_CREDENTIALS=*) note marathon_login_home "$_home" ;; esac
 	_url=$(sed -n -e "s/'//g" -e 's/^	--zk \([^ ]*\).*/\1/p' "$_start")
 	mesos_value "$_environment" MARATHON_ZK
 	mesos_zk marathon "${_url:-$_value}"

@@ -41,13 +41,15 @@ class ChangedAgent(NamedTuple):
 
     The amount is "" if the new flags no longer provide the resource.
     """
+    is_stuck: bool = False
+    """Whether the agent has tasks, of which none has started. The change may be its repair."""
 
     @property
     def must_be_drained(self) -> bool:
         """Whether the change cuts the agent off from its running tasks, so that they must be moved away first."""
         # With the fate DRAINED, the agent keeps its id, but its tasks could not reconnect. With RENEWED, it registers
         # as a new agent.
-        return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED)
+        return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED) and not self.is_stuck
 
 
 def find_agent_refusals(context: ClusterReader) -> list[Problem]:
@@ -129,7 +131,9 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
         if name not in old_amounts or old_amounts[name] != new_amounts.get(name):
             changed_amounts[name] = new_amounts.get(name, "")
 
-    change = ChangedAgent(host, agent_identity.plan_reconfiguration(cluster, host, facts, flags), changed_amounts)
+    reconfiguration = agent_identity.plan_reconfiguration(cluster, host, facts, flags)
+    is_stuck = bool(facts.mesos.tasks) and not facts.mesos.started_tasks
+    change = ChangedAgent(host, reconfiguration, changed_amounts, is_stuck)
     return change if changed_amounts or change.must_be_drained else None
 
 

@@ -161,10 +161,16 @@ def get_advertised_address(flags: Mapping[str, str]) -> str:
     return flags.get("advertise_ip") or flags.get("ip", "")
 
 
+def _get_advertised_port(flags: Mapping[str, str]) -> str:
+    """Return the port under which the masters and the executors know an agent with these flags."""
+    return flags.get("advertise_port") or flags.get("port", "")
+
+
 def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> str:
     """Describe the change of flags after which running executors could not reconnect to their agent, or return ""."""
-    if old_flags.get("port") != new_flags["port"]:
-        return f"port: {old_flags.get('port')} -> {new_flags['port']}"
+    old_port, new_port = _get_advertised_port(old_flags), _get_advertised_port(new_flags)
+    if old_port != new_port:
+        return f"port: {old_port} -> {new_port}"
 
     # With these TLS settings, executors check the agent's old host name against its new certificate.
     verifies_name = "LIBPROCESS_SSL_CA_FILE" in new_flags and "LIBPROCESS_SSL_VERIFY_IPADD" not in new_flags
@@ -242,6 +248,7 @@ def find_clone_source(cluster: Cluster, host: Host, agent: ServiceConfiguration)
 def compare_flags(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> Changes:
     """Return the differences between an agent's old and new flags, considering only what a strict agent checks."""
     changes = Changes()
+    old_flags, new_flags = ({**flags, "port": _get_advertised_port(flags)} for flags in (old_flags, new_flags))
     for name in ("hostname", "port", "domain"):
         old, new = (" ".join(flags.get(name, "").split()) for flags in (old_flags, new_flags))
         if old != new:

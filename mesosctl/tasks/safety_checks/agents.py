@@ -116,7 +116,7 @@ def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Prob
         text = f"this change needs a new agent, which would not have its persistent volumes: {reconfiguration.reason}"
         fix = "undo the change, or save the volumes that `mesosctl volume list` shows there and destroy their apps"
         yield Problem(IDENTITY, hosts, text, _add_policy_advice(cluster, reconfiguration, fix))
-    elif reconfiguration.fate is not Fate.STAYS and facts.mesos.tasks:
+    elif reconfiguration.fate is not Fate.STAYS and facts.mesos.started_tasks:
         yield refuse_undrained_agent(cluster, host, reconfiguration)
 
 
@@ -191,7 +191,10 @@ def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]
     Either sentence is left out if nothing of that kind would be lost.
     """
     losses = []
-    tasks = [task for agent in agents for task in (agent.grouped_tasks if change.only_grouped else agent.tasks)]
+    tasks: list[str] = []
+    for agent in agents:
+        endangered = agent.grouped_tasks if change.only_grouped else agent.tasks
+        tasks += [task for task in endangered if task not in agent.unstarted_tasks]
     if tasks:
         losses.append(f"These tasks would end: {list_some(tasks, 'tasks')}")
     volumes = sum(agent.volumes for agent in agents)
@@ -258,7 +261,7 @@ def _check_framework_authentication(cluster: Cluster, facts: Mapping[str, Facts]
 
     A framework without a credential could then not reconnect, and would lose its tasks.
     """
-    tasks = [task for host_facts in facts.values() for task in host_facts.mesos.tasks]
+    tasks = [task for host_facts in facts.values() for task in host_facts.mesos.started_tasks]
     for host in cluster.with_role(Role.MASTER):
         before = facts[host.name].mesos.master if host.name in facts else None
         if not (tasks and before and before.started):

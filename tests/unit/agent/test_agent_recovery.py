@@ -648,12 +648,16 @@ def test_a_shrunken_agent_keeps_its_id_and_claims_only_what_is_held(tmp_path: Pa
     assert Resources.from_messages(agent.info.resources) == Resources.parse(f"cpus:{cpus};disk:10")
 
 
-def test_only_an_agent_without_tasks_may_change_its_port(tmp_path: Path) -> None:
+def test_only_an_agent_without_started_tasks_may_change_its_port(tmp_path: Path) -> None:
     first = Bench(checkpoint=True, store=Disk(tmp_path))
     flags, _ = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}"], {})
     moved = msgspec.structs.replace(first.agent.info, port=6051)
     assert take_over(flags, moved).info == moved
     first.run(task("a"))
+    assert take_over(flags, moved).info == moved, "the task has never started"
+
+    first.subscribe()
+    first.update("a", TaskState.TASK_RUNNING)
     with pytest.raises(RecoveryError, match="drain the agent first"):
         take_over(flags, moved)
 

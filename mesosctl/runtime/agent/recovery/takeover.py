@@ -117,13 +117,15 @@ def _require_volume_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
 
 def _require_unchanged_port(info: AgentInfo, recovered: RecoveredState) -> None:
-    """Raise RecoveryError if the agent's port has changed while executors are running.
+    """Raise RecoveryError if the agent's port has changed while tasks are running.
 
-    The executors know only the old port, so they could not reconnect.
+    Their executors know only the old port, so they could not reconnect. A task that has never started does not count,
+    because the old port may be the reason.
     """
     if recovered.info is None or recovered.rebooted or recovered.info.port == info.port:
         return
-    if any(not run.completed for framework in recovered.frameworks for run in framework.runs):
+    runs = (run for framework in recovered.frameworks for run in framework.runs if not run.completed)
+    if any(task.statuses for run in runs for task in run.tasks):
         raise RecoveryError(
             f"Incompatible agent info detected.\nport: {recovered.info.port} -> {info.port}\n"
             "Running tasks would lose their agent. Start with the previous port, and drain the agent first."
