@@ -19,7 +19,7 @@ _ROLE_NOUNS = {Role.ZOOKEEPER: "ZooKeeper server", Role.MASTER: "master", Role.A
 
 
 def format_achievements(report: Report) -> Iterator[str]:
-    """Yield what a run has completed on the hosts that have not failed, and the new state of their services."""
+    """Yield what a run has completed on the hosts that have not failed, and the new state of all services."""
     if report.interrupted:
         return
     succeeded = replace(report, hosts={name: host for name, host in report.hosts.items() if not host.failure})
@@ -32,7 +32,7 @@ def format_achievements(report: Report) -> Iterator[str]:
     if len(done) <= MAX_DONE_LINES:
         yield from (f"Done: {line.text} {line.format_hosts(report)}" for line in done)
 
-    yield from _format_services(succeeded, len(report.hosts))
+    yield from _format_services(report, len(report.hosts))
 
 
 def _format_services(report: Report, host_count: int) -> Iterator[str]:

@@ -64,7 +64,7 @@ def text(of: Report, width: int = 100, height: int = 30) -> list[str]:
 
 
 class TestSummary:
-    def test_it_says_what_the_hosts_that_succeeded_now_have(self) -> None:
+    def test_it_says_what_the_hosts_that_succeeded_now_have_and_lists_all_restarts(self) -> None:
         setting = replace(changed(File(path="/a", content=""), "change"), purpose=Purpose(Topic.CLUSTER, "tune it"))
         restart = replace(changed(Service(name="it"), "restart"), actions=frozenset({Action.RESTART}), subject="it")
         hosts = [host("h1"), host("h2"), host("h3")]
@@ -77,7 +77,7 @@ class TestSummary:
         ]
 
         hosts[1].failure = FULL
-        assert text(report(*hosts))[2:4] == ["  Done: tune it on h1", "  Restarted: it on h1"]
+        assert text(report(*hosts))[2:4] == ["  Done: tune it on h1", "  Restarted: it on h1-h2"]
 
     def test_a_failure_has_cause_message_and_what_to_do(self) -> None:
         lines = text(report(host("h1", Status.OK), host("h2", failure=FULL), host("h3", failure=FULL)))
