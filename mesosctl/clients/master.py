@@ -72,6 +72,10 @@ class Agent:
     """The `ports` that are in use, or are reserved for an instance with volumes."""
     master_region: str | None = None
     """The leading master's region: "" if it has none, and None if it is unknown."""
+    unclaimed: Mapping[str, float] = field(default_factory=dict, compare=False)
+    """The scalar resources that are certainly not used, reserved, or on offer to a framework."""
+    roles: frozenset[str] = field(default=frozenset(), compare=False)
+    """The roles for which some of its resources are reserved."""
 
     def value_of(self, name: str) -> str | None:
         """Return this agent's value of a field in a Marathon constraint, or None if the agent has no such value.
@@ -108,6 +112,17 @@ class MasterTask:
     healthy: bool | None
     started: float | None
     resources: Mapping[str, float]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LastStatus:
+    """The latest status update of a task."""
+
+    state: str
+    reason: str = ""
+    """Mesos' code for the cause, such as `REASON_AGENT_RESTARTED`."""
+    message: str = ""
+    executor_id: str = ""
 
 
 class HostAmount(msgspec.Struct, frozen=True):
@@ -194,6 +209,13 @@ class Master:
             for framework in self._get("/frameworks").get("frameworks") or ()
             for task in (*(framework.get("tasks") or ()), *(framework.get("unreachable_tasks") or ()))
         ]
+
+    def fetch_last_statuses(self) -> dict[str, LastStatus]:
+        """Return the last status of each task that the master knows, by task id. Unlike `tasks`, it has the reason."""
+        answer = _require_success(self._send_to_leader("POST", "/api/v1", {"type": "GET_TASKS"}), "GET_TASKS").json
+        groups = answer.get("get_tasks", {}).values() if isinstance(answer, dict) else ()
+        tasks = (task for group in groups for task in group)
+        return {task["task_id"]["value"]: _parse_status(task["statuses"][-1]) for task in tasks if task.get("statuses")}
 
     def fetch_usage(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
         """Return the measured resource usage by agent id. With `containers`, include the usage of each container.
@@ -390,6 +412,7 @@ def parse_agent(document: Json, *, master_region: str | None = None) -> Agent:
     }
     domain = (document.get("domain") or {}).get("fault_domain") or {}
     total, used = document.get("resources") or {}, document.get("used_resources") or {}
+    unreserved, offered = document.get("unreserved_resources") or {}, document.get("offered_resources") or {}
     held = _list_held_resources(document)
 
     return Agent(
@@ -406,6 +429,8 @@ def parse_agent(document: Json, *, master_region: str | None = None) -> Agent:
         ports=_parse_port_ranges(total.get("ports", "")) if total else None,
         taken_ports=_collect_ports(held),
         master_region=master_region,
+        roles=frozenset(document.get("reserved_resources") or ()),
+        unclaimed={name: unreserved.get(name, 0) - used.get(name, 0) - offered.get(name, 0) for name in SCALARS},
     )
 
 
@@ -443,6 +468,15 @@ def _static_role(resource: Json) -> str:
     """Return the role of a resource's static reservation, or `*` if it has none."""
     reservations = resource.get("reservations", ())
     return next((reservation["role"] for reservation in reservations if reservation.get("type") == "STATIC"), "*")
+
+
+def _parse_status(status: Json) -> LastStatus:
+    return LastStatus(
+        state=status["state"],
+        reason=status.get("reason", ""),
+        message=status.get("message", ""),
+        executor_id=status.get("executor_id", {}).get("value", ""),
+    )
 
 
 def _parse_task(framework: Json, task: Json) -> MasterTask:

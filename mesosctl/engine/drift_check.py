@@ -21,17 +21,17 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.model.report import Result, Status
+from mesosctl.model.report import Action, Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Resource, Service, concerns_foreign_service
+from mesosctl.resources.types import ANY_SERVICE, Resource, Service, concerns_foreign_service
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
@@ -74,6 +74,26 @@ class StageFinding:
     """Why the program ended before it had checked the whole stage."""
 
 
+@dataclass
+class ServiceChanges:
+    """The installed services that a run is known to affect, as pairs of a host's name and a service's name."""
+
+    reconfigured: set[tuple[str, str]] = field(default_factory=set)
+    """The services whose files differ."""
+    restarted: set[tuple[str, str]] = field(default_factory=set)
+    """The services that must restart, possibly for files that an earlier run has written."""
+
+    def add_differences(self, host: str, facts: Facts, reader: ResultReader) -> None:
+        for index, result in reader.results.items():
+            if result.status is not Status.PENDING or facts.is_new_host:
+                continue
+            resource = reader.resources[index]
+            readers = facts.enabled.intersection(resource.notify).union(resource.reread_by) - {ANY_SERVICE}
+            self.reconfigured.update((host, service) for service in readers)
+            if Action.RESTART in result.actions:
+                self.restarted.add((host, result.subject))
+
+
 class DriftCheck:
     """Finds the hosts that each step of a run has to change.
 
@@ -88,6 +108,13 @@ class DriftCheck:
         """The findings for the steps that the run has not reached yet, by host name and then by the step's position."""
         self._notified: dict[str, frozenset[str]] = dict.fromkeys(self._findings, frozenset())
         """For each host, the services that the changes in the already reported stages would restart."""
+        self.service_changes = ServiceChanges()
+        """What all checks so far have found, including the stages that the run has not reached yet."""
+
+    @property
+    def expects_changes(self) -> bool:
+        """Whether a step that the run has not reached yet differed on some host when it was last checked."""
+        return any(finding.differs for host in self._run.alive for finding in self._findings[host.name].values())
 
     def find_hosts_to_change(self, position: int, cluster: Cluster) -> list[Host]:
         """Return the hosts that the step at `position` must be applied to.
@@ -168,6 +195,7 @@ class DriftCheck:
         resources = list(chain.from_iterable(by_step.values()))
         stage_name = self._steps[first].stage.name
         reader, error = run.check_stages(host, stage_name, resources, mode, self._notified[host.name])
+        self.service_changes.add_differences(host.name, state.facts, reader)
 
         # In a real run, a failed check of a resource is not an error yet, because applying an earlier stage may remove
         # the cause. If the cause remains, the resource will fail again when it is applied.

@@ -9,10 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from mesosctl.engine.failure_causes import to_host_failure
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import ValueCollector, run_query
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
+from mesosctl.model.report import HostFailure
+from mesosctl.transport import TransportError
 
 
 def ask(
@@ -30,6 +33,26 @@ def ask(
 
     run.on_hosts(stage, run.alive if hosts is None else hosts, work)
     return answers
+
+
+def ask_without_failing(
+    run: Run, hosts: Sequence[Host], body: Callable[[Host], str]
+) -> tuple[dict[str, PrintedValues], dict[str, HostFailure]]:
+    """Run scripts like `ask`, and return the answers and the failures by host name.
+
+    The run's report and the progress display are left alone, and the hosts need not belong to the run.
+    """
+    answers: dict[str, PrintedValues] = {}
+    failures: dict[str, HostFailure] = {}
+
+    def work(host: Host) -> None:
+        try:
+            answers[host.name] = ask_one(run, host, body(host), PrintedValues, timeout=run.options.step_timeout)
+        except TransportError as error:
+            failures[host.name] = to_host_failure(error, run.mask)
+
+    run.on_hosts("", hosts, work, shown=False)
+    return answers, failures
 
 
 def ask_one(

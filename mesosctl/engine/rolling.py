@@ -160,9 +160,9 @@ def make_held_back_failure(culprit: str) -> HostFailure:
     """Return the failure of a host that is not restarted, because the service did not come up on the host `culprit`."""
     return HostFailure(
         cause="held-back",
-        message=f"not restarted: {culprit} did not start with the new configuration; this host keeps the old one",
-        fix=f"fix the error in the log of {culprit}, and run this again. Until then, do not restart anything here by "
-        "hand: the new files may be in place",
+        message=f"not restarted, because {culprit} did not start with the new configuration",
+        fix=f"undo the change or fix the error of {culprit}, and run this again. Until then, do not restart or reboot "
+        "anything here: the service would read whichever new files are already in place",
     )
 
 

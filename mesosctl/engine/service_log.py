@@ -15,7 +15,7 @@ _GLOG_DATE = r"(\d{4}|\d{8})"
 _LOG_PREFIX = re.compile(
     rf"[IWEF]{_GLOG_DATE} [\d:.]+ +\d+ \S+:\d+\] (EXIT with status \d+: )?"
     rf"|{_TIME}:\S+:ZOO_ERROR@\w+@\d+: "
-    rf"|{_TIME} +(\[myid:\w*\] - )?(E|ERROR|FATAL|CRITICAL) +(\[[^]]*\] (- )?)?"
+    rf"|{_TIME} +(\[myid:\w*\] - )?(W|WARN|E|ERROR|FATAL|CRITICAL) +(\[[^]]*\] (- )?)?"
     r'|Caused by: |Exception in thread "[^"]*" '
 )
 """Matches the prefix of a log line, before the message: the time, the level and the place in the code."""

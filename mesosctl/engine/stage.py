@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import Protocol
 
 from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import ApplyingRun
@@ -25,6 +26,19 @@ from mesosctl.resources.types import Resource, Service, concerns_foreign_service
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 from mesosctl.transport import TransportError
+
+
+class RestartWatch(Protocol):
+    """Supervises a service that restarts in batches. Its methods get the names of the hosts that restart."""
+
+    def order(self, names: Sequence[str]) -> Sequence[str]:
+        """Return the hosts in the order in which they restart."""
+
+    def admit(self, names: Sequence[str]) -> Sequence[str]:
+        """Return the hosts of the next batch that may restart. The others are left as they are."""
+
+    def confirm(self, names: Sequence[str]) -> None:
+        """Check the hosts on which the service has come up."""
 
 
 @frozen(kw_only=True)
@@ -39,6 +53,7 @@ class StageRun:
     """Whether the hosts are changed (`write`) or only checked, and whether the resources are undone (`revert`)."""
     is_last: bool
     """Whether the run ends with this stage. If so, a host's lock is released as soon as the host has finished."""
+    watch: RestartWatch | None = None
 
     def apply(self, *, quorum_role: Role | None = None, rolling_role: Role | None = None, canary: bool = False) -> None:
         """Apply the stage to all hosts of the run that have resources in this stage.
@@ -57,7 +72,7 @@ class StageRun:
 
         hosts = self._list_hosts()
         may_restart = self.mode.write and not self.mode.revert
-        needs_canary = canary and len(hosts) > 1
+        needs_canary = canary and (len(hosts) > 1 or self.watch is not None)
         role = quorum_role or rolling_role
 
         if may_restart and role:
@@ -71,7 +86,7 @@ class StageRun:
         """Restart the foreign services in batches. In a dry run, check all hosts at once."""
         # Undoing a stage removes our settings from a foreign service, and the service must restart to notice that. So
         # the restarts themselves are applied normally, with `revert` off.
-        restarts = replace(self, mode=replace(self.mode, revert=False))
+        restarts = replace(self, mode=replace(self.mode, revert=False), watch=None)
         if self.mode.write:
             restarts._apply_in_batches(self._list_hosts())
         else:
@@ -101,6 +116,10 @@ class StageRun:
             if host.name in states and states[host.name].obstacle:
                 self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(states.pop(host.name).obstacle))
 
+        if self.watch:
+            restarting = self.watch.order([name for name, state in states.items() if state.restarts])
+            states = {name: states[name] for name in (*restarting, *states)}
+
         failed_host = ""
         for names in rolling.plan_restart_groups(states):
             batch = [host for host in self.run.alive if host.name in names]
@@ -120,8 +139,14 @@ class StageRun:
             if ends_tasks:
                 self._apply_and_await_apps(batch[0])
             else:
-                self._apply_at_once(batch)
+                self._apply_batch(batch, restarting=[name for name in names if states[name].restarts])
             failed_host = self._find_failed_restart(names, states)
+
+    def _apply_batch(self, hosts: Sequence[Host], restarting: Sequence[str]) -> None:
+        admitted = self.watch.admit(restarting) if self.watch else restarting
+        self._apply_at_once([host for host in hosts if host.name in admitted or host.name not in restarting])
+        if self.watch:
+            self.watch.confirm([name for name in admitted if self.run.is_alive(name)])
 
     def _apply_and_await_apps(self, host: Host) -> None:
         """Apply a restart that stops the host's Mesos tasks, and wait until the tasks' apps have recovered.

@@ -18,6 +18,8 @@ from mesosctl.support.frozen import frozen
 class RecordFacts:
     copy: Record | None = None
     """The host's copy of the cluster record. Only servers have one."""
+    baseline: str = ""
+    """A server's JSON of what worked before a change that has not passed its check yet."""
     passwords: str = field(default="", repr=False)
     """A master's copy of the cluster's generated secrets. The private keys are not part of it."""
     seeds: str = field(default="", repr=False)
@@ -42,6 +44,7 @@ def read(answer: PrintedValues) -> RecordFacts:
     service_pems = tuple(filter(None, map(get_file_text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))
     return RecordFacts(
         copy=parse_record(answer.first("record")),
+        baseline=answer.first("baseline"),
         passwords=get_file_text("passwords").strip(),
         seeds=get_file_text("seeds"),
         held=InstalledCertificates(

@@ -1,5 +1,6 @@
 # What a host remembers of its cluster; read by record.py. It follows mesos.sh, which has found the configuration (_conf).
 [ ! -f "$S/record.json" ] || note record "$(cat "$S/record.json")"
+[ ! -f "$S/baseline.json" ] || note baseline "$(cat "$S/baseline.json")"
 
 # note_file KEY FILE: the lines of a small file, each followed by `|`.
 note_file() {

@@ -12,6 +12,7 @@ read first.
     survey.py         caches the facts that the hosts have reported, and the connections to them
     change_log.py     what the operation has changed so far
     workflow.py       applies steps, and calls `hooks.py` between them
+    stage_guard.py    lets `regressions/` check between the steps that the cluster still works
     gate.py           runs the safety checks of those steps; `refusals.py` turns their problems into an error
     preparation.py    adds the keys, secrets and software that the steps need
     record.py         stores the cluster record on the hosts of ZooKeeper and the masters

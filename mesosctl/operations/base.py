@@ -159,6 +159,8 @@ class Operation(ABC, Generic[P, R]):
     The operator must still agree to go on without the vault. So the operation's command must have the option
     `--accept`, which overrides a safety check.
     """
+    checks_services = False
+    """Whether the cluster must afterwards be able to do all that it could before. See `operations/regressions`."""
     tries_proxy = False
     """Whether the operation's `check` tests the proxy.
 
@@ -239,7 +241,9 @@ class StepsOperation(Operation[Plan, Outcome]):
         return plan_steps(context, self.steps, self.question, revert=self.revert)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        report = context.apply_steps(self.steps, revert=self.revert, diff=context.diff, release_locks=True)
+        report = context.apply_steps(
+            self.steps, revert=self.revert, diff=context.diff, release_locks=True, guarded=True
+        )
         return Outcome(report=report)
 
 

@@ -35,6 +35,7 @@ from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.stage_counter import StageCounter
+from mesosctl.operations.stage_guard import LazyGuard
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
@@ -365,6 +366,8 @@ class ClusterWriter(ClusterReader):
 
     It is None if no app has to be waited for.
     """
+    lazy_guard: LazyGuard | None = None
+    """Checks that runs do not break the cluster. See `Operation.checks_services`."""
 
     @classmethod
     def from_reader(
@@ -383,7 +386,13 @@ class ClusterWriter(ClusterReader):
         self.check_identity()
 
     def apply_steps(
-        self, steps: Sequence[Step], *, revert: bool = False, diff: bool = False, release_locks: bool = False
+        self,
+        steps: Sequence[Step],
+        *,
+        revert: bool = False,
+        diff: bool = False,
+        release_locks: bool = False,
+        guarded: bool = False,
     ) -> Report:
         """Apply the steps to the selected hosts, or undo them with `revert`. Returns the report, even after Ctrl-C.
 
@@ -391,10 +400,13 @@ class ClusterWriter(ClusterReader):
         that host's lock, which saves a round trip. The option is essential if the steps remove mesosctl's own SSH key,
         because mesosctl cannot log in afterwards to release the locks.
 
+        With `guarded`, the operation's guard checks that the steps leave a running cluster working.
+
         Raises RefusedError if the safety checks refuse the steps.
         """
         with self._open_writing_run(steps, quiet=False, release_locks=release_locks) as run:
-            inputs = replace(self._workflow_inputs(), stage_counter=self.stage_counter)
+            lazy_guard = self.lazy_guard if guarded else None
+            inputs = replace(self._workflow_inputs(), stage_counter=self.stage_counter, lazy_guard=lazy_guard)
             workflow.run_steps(run, steps, Mode(write=True, revert=revert, diff=diff), inputs)
 
         self.events.on_run_finished(run.report, may_change_hosts=True)

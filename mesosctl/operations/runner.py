@@ -21,11 +21,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import Generic
 
 from mesosctl.engine import audit
+from mesosctl.engine.drift_check import ServiceChanges
 from mesosctl.engine.lock import ClusterLock
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
@@ -37,14 +38,18 @@ from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.base import Operation, Outcome, P, Plan, Precondition, R
 from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.dependents.listing import may_run
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal, refuse
+from mesosctl.operations.regressions import baseline
+from mesosctl.operations.stage_guard import LazyGuard, RunStopped, StageGuard
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.marathon import gpus
+from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
@@ -109,8 +114,11 @@ def perform(
         plan = _make_plan(operation, context)
         dependents = _check_plan(operation, plan, context)
         plan = _show_plan(operation, plan, context, dependents, show)
+        lazy_guard = _prepare_guard(context, dependents) if operation.checks_services else None
 
         if dry_run or not plan.pending:
+            if lazy_guard and lazy_guard.has_unconfirmed_change and not dry_run:
+                _confirm_earlier_change(plan, context, lazy_guard)
             _finish_without_changes(plan, context, change_log, dry_run=dry_run)
             return Performed(plan, None)
 
@@ -122,6 +130,7 @@ def perform(
 
         assert lock
         writer = ClusterWriter.from_reader(context, lock=lock, change_log=change_log, watch_apps=watch_apps)
+        writer = replace(writer, lazy_guard=lazy_guard)
         outcome = _apply_plan(operation, plan, writer)
         _verify_outcome(plan, outcome, writer, dependents)
         return Performed(plan, outcome)
@@ -342,6 +351,37 @@ def _show_plan(
     return plan
 
 
+def _prepare_guard(context: ClusterReader, dependents: Dependents) -> LazyGuard | None:
+    """Return the guard against changes that break the cluster, or None if the cluster is not running."""
+    stored = baseline.find_stored(context.cluster, context.facts)
+    if stored:
+        dependents.inherited = stored.apps
+        context.events.warn("note: an earlier change has not passed its check; what worked before it must work again")
+    elif not any(may_run(facts, MASTER) for facts in context.facts.values()):
+        return None
+
+    def create_guard(run: Run, changes: ServiceChanges) -> StageGuard:
+        from mesosctl.operations.regressions.guard import Guard  # slow to import
+
+        return Guard(context, dependents, run, changes)
+
+    return LazyGuard(create_guard, has_unconfirmed_change=stored is not None)
+
+
+def _confirm_earlier_change(plan: Plan, context: ClusterReader, lazy_guard: LazyGuard) -> None:
+    """Make the check that an earlier run has not passed, and add any failure to the plan's report."""
+    if not plan.report or plan.report.interrupted:
+        return
+
+    context.events.say("There is nothing to change. Checking that the cluster works again.")
+    with context.open_run() as run:
+        guard = lazy_guard.create(run, ServiceChanges())
+        with suppress(RunStopped):
+            guard.check_result()
+    plan.report.add(run.report)
+    guard.conclude(plan.report, None)
+
+
 def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: ChangeLog, *, dry_run: bool) -> None:
     """End a dry run, or an operation that has found nothing to do."""
     if not dry_run:
@@ -423,16 +463,21 @@ def _store_cluster_locally(context: ClusterWriter) -> None:
 def _verify_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, dependents: Dependents) -> None:
     """Wait until the apps that worked before the operation work again, or else raise MesosctlError.
 
-    Also prepare the command's final warnings. Does nothing after a failure or Ctrl-C.
+    Also prepare the command's final warnings. Neither is done after a failure or Ctrl-C.
     """
-    report = outcome.report
-    if report and (report.failed or report.interrupted):
-        return
+    report, edited_cluster = outcome.report, context.change_log.edited_cluster
+    has_succeeded = not (report and report.failed)
+    if has_succeeded:
+        _record_new_certificate_expiries(plan)
 
-    _record_new_certificate_expiries(plan)
-    _warn_of_unmatched_ids(context)
-    if context.change_log.has_changes:
-        dependents.await_working(context.change_log.edited_cluster)
+    try:
+        if report and context.lazy_guard and context.lazy_guard.guard:
+            context.lazy_guard.guard.conclude(report, edited_cluster)
+        elif has_succeeded and context.change_log.has_changes:
+            dependents.await_working(edited_cluster)
+    finally:
+        if has_succeeded:
+            _warn_of_unmatched_ids(context)
 
 
 def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -23,6 +24,7 @@ from mesosctl.operations import gate, hooks, record
 from mesosctl.operations.parts import ensemble, package_removals
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.operations.stage_counter import StageCounter
+from mesosctl.operations.stage_guard import LazyGuard, RunStopped, StageGuard
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import Mode
@@ -58,6 +60,8 @@ class Inputs:
     """Whether missing SSH keys are generated. False if the operation has already chosen the keys to install."""
     stage_counter: StageCounter | None = None
     """Numbers the stages for the progress display. A dry run has none."""
+    lazy_guard: LazyGuard | None = None
+    """Checks that the run does not break a running cluster, if the operation has asked for that."""
 
 
 def build_bootstrap_steps(limit: Limit) -> list[Step]:
@@ -92,7 +96,8 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
             steps = inputs.bundle.wrap_steps(steps)
         if counter := inputs.stage_counter:
             run.announce_stages(counter.number_stages(run, steps[::-1] if mode.revert else steps, prepared_cluster))
-        run_stages(run, steps, mode, prepared_cluster=prepared_cluster)
+        with suppress(RunStopped):
+            run_stages(run, steps, mode, prepared_cluster=prepared_cluster, lazy_guard=inputs.lazy_guard)
     except KeyboardInterrupt:
         # Ctrl-C ends the run, but its caller still gets the report, so that the operator sees what was done.
         run.report.interrupted = True
@@ -144,7 +149,14 @@ def check_and_prepare(
     return prepared_cluster, checked_run.all_facts
 
 
-def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, prepared_cluster: Cluster) -> None:
+def run_stages(
+    run: ApplyingRun,
+    steps: Sequence[Step],
+    mode: Mode,
+    *,
+    prepared_cluster: Cluster,
+    lazy_guard: LazyGuard | None = None,
+) -> None:
     """Apply one step after another, or with `mode.revert` undo the steps in reverse order. No safety check is made.
 
     A step begins when all hosts have finished the previous step. A host that fails takes no further step, and the other
@@ -159,10 +171,12 @@ def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, prepared_
         for step in reversed(steps):
             _apply_stage(run, run.alive, prepared_cluster, step, mode, is_last=step is steps[0])
     else:
-        _run_stages_forwards(run, steps, mode, prepared_cluster)
+        _run_stages_forwards(run, steps, mode, prepared_cluster, lazy_guard)
 
 
-def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, prepared_cluster: Cluster) -> None:
+def _run_stages_forwards(
+    run: ApplyingRun, steps: Sequence[Step], mode: Mode, prepared_cluster: Cluster, lazy_guard: LazyGuard | None
+) -> None:
     if not mode.write:
         # In a dry run, tell the operator which installed packages would be upgraded.
         package_removals.announce_upgrades(run)
@@ -183,6 +197,8 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, pr
     # host has. A dry run does nothing more. A real run then applies each stage only to the hosts on which that stage
     # has something to change.
     drift = DriftCheck(run, steps, mode)
+    stage_names = [step.stage.name for step in steps]
+    guard: StageGuard | None = None
 
     for position, step in enumerate(steps):
         for hook in active_hooks:
@@ -192,15 +208,28 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, pr
                 return
             prepared_cluster = after_hook
 
-        # A single step needs no drift check, because applying a step makes the same comparison anyway.
-        hosts = drift.find_hosts_to_change(position, prepared_cluster) if len(steps) > 1 else run.alive
-        is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
-        if hosts:
+        # Applying a step makes the same comparison as the drift check. So a single step needs that check only to tell
+        # whether the guard must take its baseline first.
+        hosts = drift.find_hosts_to_change(position, prepared_cluster) if len(steps) > 1 or lazy_guard else run.alive
+        if lazy_guard and (hosts or drift.expects_changes or step is steps[-1]):
+            guard = lazy_guard.start_if_needed(run, drift.service_changes)
+
+        if guard:
+            guard.advance(run, prepared_cluster, stage_names[position:])
+            if hosts:
+                guard.apply_stage(step.stage, _build_stage_run(run, hosts, prepared_cluster, step, mode))
+            guard.advance(run, prepared_cluster, stage_names[position + 1 :])
+            if drift.expects_changes:
+                guard.check_progress()
+        elif hosts:
+            is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
             _apply_stage(run, hosts, prepared_cluster, step, mode, is_last=is_last)
 
     for hook in active_hooks:
         if hook.has_work_after and not run.report.failed:
             hook.after(prepared_cluster)
+    if guard and run.alive:
+        guard.check_result()
 
 
 def _apply_stage(
@@ -213,10 +242,13 @@ def _apply_stage(
     that ZooKeeper and the masters keep their quorum.
     """
     stage = step.stage
-    resources = {host.name: step.resources(cluster, cluster.host(host.name), run.facts[host.name]) for host in hosts}
-
-    stage_run = StageRun(run=run, name=stage.name, resources=resources, mode=mode, is_last=is_last)
+    stage_run = replace(_build_stage_run(run, hosts, cluster, step, mode), is_last=is_last)
     stage_run.apply(quorum_role=stage.quorum_role, rolling_role=stage.rolling_role, canary=stage.canary)
+
+
+def _build_stage_run(run: ApplyingRun, hosts: Sequence[Host], cluster: Cluster, step: Step, mode: Mode) -> StageRun:
+    resources = {host.name: step.resources(cluster, cluster.host(host.name), run.facts[host.name]) for host in hosts}
+    return StageRun(run=run, name=step.stage.name, resources=resources, mode=mode, is_last=False)
 
 
 def _resources_for_host(

@@ -10,6 +10,7 @@ This package contains:
     further host settings    firewall/, network/, packages/, system/, proxy_overrides/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
     data about the services  component.py, components.py, ports.py, memory.py, status.py, sections/ (inventory keys)
+    queries before an edit   installed.py
     the wording of plans     purposes.py
     helpers                  common/, and optional_roles.py, which drops the roles that a host cannot run
 """

@@ -155,6 +155,8 @@ class Probe:
     The commands become part of the script inspection/status/status.sh, and may call two of its shell functions. `tell`
     prints a value under a key, and `metrics` prints selected metrics of a JSON object.
     """
+    ask_briefly: Callable[[Cluster, Host], str] | None = None
+    """Returns only the part of `ask` that shows whether the service works and is connected, if that is cheaper."""
     read: Callable[[PrintedValues], Standing]
     """Parses the output of the commands from `ask`."""
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None

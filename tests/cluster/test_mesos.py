@@ -109,22 +109,27 @@ def test_a_changed_flag_restarts_the_masters_one_at_a_time(cluster: Cluster) -> 
 
 
 def test_a_flag_that_is_refused_takes_down_one_agent_only(cluster: Cluster) -> None:
-    before = main_pid(cluster, "h5", "mesos-agent")
+    before = {host: main_pid(cluster, host, "mesos-agent") for host in AGENTS}
     cluster.edit(lambda document: document.update(mesos={"agent": {"flags": {"credential": "/nowhere"}}}))
     try:
         hosts = cluster.report("bootstrap", "--yes", expect=1)["hosts"]
-        assert hosts["h4"]["failure"]["cause"] == "keeps-ending"
-        assert "/nowhere" in hosts["h4"]["failure"]["message"], "the end of its log"
-        assert hosts["h5"]["failure"]["cause"] == "held-back"
-        [problem] = next(host["problems"] for host in cluster.status()["hosts"] if host["host"] == "h4")
+        by_cause = {hosts[host]["failure"]["cause"]: host for host in AGENTS}
+        broken, spared = by_cause["keeps-ending"], by_cause["held-back"]
+        message = hosts[broken]["failure"]["message"]
+        assert "/nowhere" in message, "the end of its log"
+        assert "MESOS_credential in " in message
+        assert "The new files are on " in message
+        [problem] = next(host["problems"] for host in cluster.status()["hosts"] if host["host"] == broken)
         assert problem["cause"] == "keeps-ending"
         assert "/nowhere" in problem["message"], "status says so too"
-        assert main_pid(cluster, "h5", "mesos-agent") == before, "it was left alone"
+        assert main_pid(cluster, spared, "mesos-agent") == before[spared], "it was left alone"
     finally:
         cluster.edit(lambda document: document.pop("mesos"))
-        cluster.mesosctl("bootstrap", "--yes")
+        repair = cluster.mesosctl("bootstrap", "--yes")
+    assert "left out" not in repair.stderr
+    assert "not checked" not in repair.stderr
     cluster.green_status()
-    assert main_pid(cluster, "h5", "mesos-agent") != before
+    assert main_pid(cluster, spared, "mesos-agent") != before[spared]
 
 
 @pytest.fixture

@@ -25,10 +25,11 @@ from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, StageNumbers, Status
 from mesosctl.operations import port_filters, record
 from mesosctl.operations.bundles.stages import IMAGES, PARTS
+from mesosctl.operations.stage_guard import CONFIRM
 from mesosctl.support.text import plural
 from mesosctl.tasks import STAGES, Stage
 
-TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in STAGES}}
+TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in (*STAGES, CONFIRM)}}
 SLOW_STEP_SECONDS = 5.0
 """A resource that takes longer than this many seconds gets a line, so that the log shows the cause of the wait."""
 MIN_FILES_TO_COUNT = 3

@@ -143,8 +143,11 @@ def set_(
 @proxy.command()
 @inventory_option
 @change_options
+@accept_option
 @run_options
-def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOptions) -> ExitCode:
+def unset(
+    inventory: Path, dry_run: bool, diff: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions
+) -> ExitCode:
     """Remove the proxy settings from the hosts.
 
     The tools' configuration files are restored to what they were before. Agents and Docker restart in the same way as
@@ -158,7 +161,7 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
     """
     session = Session(inventory, options, uses_proxy=False)
     operation = UnsetProxy(offers_edit=is_attended() and not (yes or dry_run))
-    return session.perform(operation, UnsetProxyView(session, diff=diff), yes=yes, dry_run=dry_run)
+    return session.perform(operation, UnsetProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 class ProxyView(ReportView[Plan, Outcome]):

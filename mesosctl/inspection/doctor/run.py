@@ -39,7 +39,7 @@ from mesosctl.inspection.doctor.causes import (
 )
 from mesosctl.inspection.doctor.client_ways import ClientProbeResults
 from mesosctl.inspection.overload import OverloadedHost, find_overloaded
-from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict, probe_agents
+from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict, probe_agents, should_be_offered
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
 from mesosctl.inspection.proxy.installed_password import borrow_password, describe_missing_password
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
@@ -175,7 +175,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Report stuck apps only if nothing else is broken, because any other cause may be why the apps are stuck. A
     # certificate that expires soon has not broken anything yet.
     if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
-        causes += work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
+        withheld = list(work_causes.find_withheld_offers(run.facts, status, _find_unoffered_agents(cluster, status)))
+        causes += withheld or work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
 
     # A restart of Docker explains only the apps that it has stopped, so it must not hide the stuck apps above.
     causes += docker_restarts.find_causes(run.facts, status.troubled_apps)
@@ -230,6 +231,19 @@ def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
         # The apps are still reported as waiting, only without this detail.
         return set()
     return {id for id in waiting & app_states.keys() if is_crowded_out(app_states[id], agents)}
+
+
+def _find_unoffered_agents(cluster: Cluster, status: ClusterStatus) -> list[str]:
+    """Return the names of the agents that have resources to spare, if an app waits because it gets no offers."""
+    if not any(app.cause == "no-offers" for app in status.troubled_apps):
+        return []
+
+    try:
+        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+            agents = apis.master().agents()
+    except MesosctlError:
+        return []
+    return sorted(agent.hostname for agent in agents if should_be_offered(agent))
 
 
 def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:

@@ -24,7 +24,7 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.support.expiry import AUTHORITY
-from mesosctl.support.text import MAX_LISTED_NAMES, printable
+from mesosctl.support.text import MAX_LISTED_NAMES, list_some, printable
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
@@ -135,6 +135,22 @@ def find_cut_off_agents(status: ClusterStatus, explained_hosts: Collection[str])
         yield Problem(
             "cut-off", hosts, evidence, _explain_reconnecting(hosts[0]), title="tasks on an agent that is cut off"
         )
+
+
+def find_withheld_offers(
+    facts: Mapping[str, Facts], status: ClusterStatus, agents_with_room: Sequence[str]
+) -> Iterator[Problem]:
+    """Yield a cause if apps get no offers, although the agents with these names have resources to spare."""
+    if not agents_with_room:
+        return
+
+    title, fix = "the master withholds the free resources", "check the masters' flags, and the roles' quotas"
+    whitelists = {host.mesos.master.flags.get("whitelist", "*") for host in facts.values() if host.mesos.master}
+    if whitelists - {"*"}:
+        fix = f"list the agents under these names in the masters' whitelist, {min(whitelists - {'*'})}"
+    ids = tuple(app.id for app in status.troubled_apps if app.cause == "no-offers")
+    evidence = printable(f"Marathon gets no offers for {list_some(ids, 'apps')}")
+    yield Problem("offers-withheld", tuple(agents_with_room), evidence, fix, title=title, apps=ids)
 
 
 def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:

@@ -17,6 +17,7 @@ from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import partial
 from typing import Protocol
 
 from mesosctl.clients import endpoints
@@ -26,11 +27,12 @@ from mesosctl.clients.scheduler import TransientFramework
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.probes.probe_route import SshRoute
-from mesosctl.inspection.probes.probe_tasks import NAME, NEEDS, ProbeTask, launch
+from mesosctl.inspection.probes.probe_tasks import NAME, ProbeTask, has_room, launch
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.background import run_in_background
 from mesosctl.support.refused_logins import is_refused_login
+from mesosctl.tasks.mesos import task_user
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.transport.http.client import HttpClient
 
@@ -101,29 +103,18 @@ def probe_over(
     if not agents:
         return []
 
-    login = endpoints.find_login(cluster, Role.MASTER)
-
-    def connect(url: str) -> HttpClient:
-        # Each agent may have a password of its own. If `url` is a master's, `find_agent_login` returns the masters'
-        # login.
-        server_login = endpoints.find_agent_login(cluster, url)
-        return HttpClient(url, login=server_login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
-
+    connect = partial(connect_over, route, cluster)
     urls = [endpoints.build_service_url(cluster, host, Role.MASTER) for host in masters]
-    framework_info = {
-        "name": NAME,
-        "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root"),
-    }
+    framework_info = build_framework_info(cluster, task_user.list_declared_flags(cluster))
 
     pool = ThreadPoolExecutor(_THREADS)
     try:
         # Raise an error if the cluster is secured, and this machine lacks its certificates and passwords.
         endpoints.require_vault(cluster)
-        principal = {"principal": login.user} if login else {}
         listing = run_in_background(Master(connect, urls).agents)
-        with TransientFramework(connect, urls, framework_info | principal) as framework:
+        with TransientFramework(connect, urls, framework_info) as framework:
             registered = listing.result()
-            tasks = [_prepare_task(cluster, host, registered) for host in agents]
+            tasks = [prepare_task(cluster, host, registered) for host in agents]
 
             # `launch` records in each task whether it is running, or why it has failed.
             launch(framework, {task.agent_id: task for task in tasks}, pool)
@@ -143,7 +134,21 @@ def probe_over(
     ]
 
 
-def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
+def connect_over(route: ProbeRoute, cluster: Cluster, url: str) -> HttpClient:
+    """Return a client of the master or agent at `url`."""
+    # Each agent may have a password of its own. If `url` is a master's, `find_agent_login` returns the masters' login.
+    login = endpoints.find_agent_login(cluster, url)
+    return HttpClient(url, login=login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
+
+
+def build_framework_info(cluster: Cluster, marathon_flags: Mapping[str, str]) -> dict[str, str]:
+    """Return the FrameworkInfo for test tasks with the Unix account of the apps of a Marathon with these flags."""
+    login = endpoints.find_login(cluster, Role.MASTER)
+    account = task_user.read_default_account(marathon_flags)
+    return {"name": NAME, "user": account} | ({"principal": login.user} if login else {})
+
+
+def prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
     """Return the probe task for a host. If the host's agent cannot run the task, `task.skipped` says why."""
     matching = (
         listed for listed in registered if host.name == listed.hostname or _get_agent_address(listed) == host.address
@@ -156,12 +161,16 @@ def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> 
         task.skipped = "it is drained"
     elif not agent or not agent.connected:
         task.skipped = "it is not registered"
-    # The 1e-6 allows for rounding errors.
-    elif any(agent.free[name] < need - 1e-6 for name, need in NEEDS.items()):
+    elif not has_room(agent.free):
         task.skipped = "it is full"
     elif "mesos" not in agent_flags(cluster, host).get("containerizers", "mesos"):
         task.skipped = "it runs only Docker containers"
     return task
+
+
+def should_be_offered(agent: Agent) -> bool:
+    """Return whether an agent is in service, and has free resources that no framework holds."""
+    return agent.connected and not agent.deactivated and has_room(agent.unclaimed)
 
 
 def _get_agent_address(agent: Agent) -> str:

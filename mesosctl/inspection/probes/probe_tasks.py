@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass, field
 from typing import Any
@@ -50,30 +50,46 @@ class ProbeTask:
     """Why the agent could not run the task."""
     skipped: str = ""
     """Why the agent could not be tested. This does not count against the agent."""
+    reason: str = ""
+    """Mesos' code for why the task did not run, if it has given one."""
 
     @property
     def pending(self) -> bool:
         return not (self.running or self.failure or self.skipped)
 
 
-def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: Executor) -> None:
+def has_room(resources: Mapping[str, float]) -> bool:
+    """Return whether these scalar resources are enough for a test task."""
+    # The 1e-6 allows for rounding errors.
+    return all(resources.get(name, 0) >= need - 1e-6 for name, need in NEEDS.items())
+
+
+def launch(
+    framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: Executor, awaited_agents: Collection[str] = ()
+) -> dict[str, Json]:
     """Launch the tasks, and wait until each task is running, has failed or is skipped. `tasks` is keyed by agent id.
 
     The results are stored in the tasks. A task is skipped if it gets no suitable offer in time. A task has failed if it
     is launched and does not start in time. Calls to the master run in the threads of `pool`. Raises MesosctlError if
     the framework itself fails.
+
+    Returns an offer of each agent that was offered, by its id. Offers of the `awaited_agents` are waited for too.
     """
     calls: list[Future[None]] = []
     began = time.monotonic()
+    offers: dict[str, Json] = {}
 
-    while pending := [task for task in tasks.values() if task.pending]:
+    while (pending := [task for task in tasks.values() if task.pending]) or set(awaited_agents) - offers.keys():
         unlaunched = [task for task in pending if not task.port]
-        allowed_seconds = OFFER_SECONDS if unlaunched else OFFER_SECONDS + LAUNCH_SECONDS
+        allowed_seconds = OFFER_SECONDS if unlaunched or not pending else OFFER_SECONDS + LAUNCH_SECONDS
         seconds_left = began + allowed_seconds - time.monotonic()
 
         # There is no event if the time has run out.
         if event := framework.next_event(seconds_left):
             calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _handle_event(event, tasks)]
+            offers |= {offer["agent_id"]["value"]: offer for offer in event.get("offers", {}).get("offers", ())}
+        elif not pending:
+            break
         elif unlaunched:
             for task in unlaunched:
                 task.skipped = "the master offers none of its unreserved resources"
@@ -86,6 +102,7 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
 
     # Ask the master to send no more offers.
     pool.submit(framework.call, "SUPPRESS")
+    return offers
 
 
 def _handle_event(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:
@@ -116,9 +133,10 @@ def _handle_event(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple
     task = tasks.get(status.get("agent_id", {}).get("value"))
     if task and task.pending and status["state"] not in _STARTING:
         message = without_unprintable(status.get("message") or status["state"])
+        task.reason = status.get("reason", "")
         if status["state"] == "TASK_RUNNING":
             task.running = True
-        elif status.get("reason") in _BLAMELESS_REASONS:
+        elif task.reason in _BLAMELESS_REASONS:
             task.skipped = message
         else:
             task.failure = message

@@ -206,25 +206,15 @@ def gather_status(run: Run) -> ClusterStatus:
     cluster = run.cluster
 
     def build_program(host: Host) -> str:
-        host_components = components.list_components(host)
-        # `release` is the link to the installed Mesos. `former_release` is the link to the Mesos from before an
-        # upgrade.
-        variables = {
-            "services": " ".join(f"{component.service} {component.log(cluster)}" for component in host_components),
-            "release": CURRENT,
-            "former_release": FORMER_LINK,
-            "prefix": cluster.mesos.prefix,
-        }
-
-        questions = [component.probe.ask(cluster, host) for component in host_components]
-        questions += [
+        questions = [
+            disks.build_query(cluster, host),
+            build_units_script(cluster, host),
+            *(component.probe.ask(cluster, host) for component in components.list_components(host)),
             interpreter.build_python_check(),
             certificate_expiry.build_certificate_query(cluster),
             control_machine.build_ca_query(cluster),
         ]
-
-        common_script = disks.build_query(cluster, host) + render_script("inspection/status/status.sh", variables)
-        return without_indentation(without_comments("".join((common_script, *questions))))
+        return without_indentation(without_comments("".join(questions)))
 
     answers = ask(run, "status", build_program)
     hosts = tuple(
@@ -245,6 +235,19 @@ def gather_status(run: Run) -> ClusterStatus:
         out_of_date=control_machine.check_up_to_date(cluster, answers),
         unlisted=tuple(unlisted.find_problems(cluster, answers)),
     )
+
+
+def build_units_script(cluster: Cluster, host: Host) -> str:
+    """Return the shell code that asks systemd about a host's services. The components' own queries may follow it."""
+    host_components = components.list_components(host)
+    # `release` is the link to the installed Mesos. `former_release` is the link to the Mesos from before an upgrade.
+    variables = {
+        "services": " ".join(f"{component.service} {component.log(cluster)}" for component in host_components),
+        "release": CURRENT,
+        "former_release": FORMER_LINK,
+        "prefix": cluster.mesos.prefix,
+    }
+    return render_script("inspection/status/status.sh", variables)
 
 
 def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:

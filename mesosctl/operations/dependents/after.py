@@ -8,6 +8,8 @@ scales an app in the meantime, that app is no longer checked.
 
 from __future__ import annotations
 
+import hashlib
+import json
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -19,10 +21,11 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Host, Role
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import listing
-from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.dependents.listing import Listing, WorkingApp
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
+from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.support.text import MAX_LISTED_NAMES, list_some, plural
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.transport import TransportError
@@ -37,6 +40,7 @@ The ingress of an older mesosctl release never sends this report, so a missing r
 QUIET_SECONDS = 5.0
 """How long to wait before printing which apps are being waited for."""
 POLL_SECONDS = 0.5
+RECENT_CRASH_SECONDS = 900.0
 
 TASK_ENDING_REFUSALS = frozenset(
     {"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"}
@@ -46,18 +50,29 @@ APP_LOSING_REFUSALS = frozenset({"marathon-zk-path", "marathon-principal", "mara
 """The ids of the refusals that mean "Marathon will lose all its apps"."""
 
 
+class BrokenAppsError(MesosctlError):
+    """Apps that worked before an operation have not recovered."""
+
+
 class Shortfall(NamedTuple):
     """Why an app does not count as working yet."""
 
     reason: str
     is_certain: bool = True
-    """False if the app may well be working: its instances are ready, but the state of one of its URLs is unknown."""
+    """False if the operation may not be to blame: the app crashed before too, or its state or a URL's is unknown."""
 
 
 def select_working_apps(
-    context: ClusterReader, before: Listing, *, named: Collection[str], lost: Collection[str]
-) -> dict[str, AppState]:
+    context: ClusterReader,
+    before: Listing,
+    inherited: Mapping[str, WorkingApp],
+    *,
+    named: Collection[str],
+    lost: Collection[str],
+) -> dict[str, WorkingApp]:
     """Return the apps and pods that worked before the operation and must work after it, by id.
+
+    The `inherited` apps worked before an earlier operation, which has not confirmed that they still do.
 
     An app is omitted if the operator already knows that it will be harmed. That is the case if:
 
@@ -71,9 +86,25 @@ def select_working_apps(
         return {}
 
     named = {*named, *(app for problem in accepted for app in problem.apps)}
-    apps = [app for app in _decode_states(before).values() if _is_working(app) and app.id not in named]
+    apps = {id: _summarize(app) for id, app in _decode_states(before).items() if _is_working(app)}
+    apps |= {id: app for id, app in inherited.items() if id not in apps or apps[id].revision == app.revision}
     hosts_losing_tasks = _find_agents_losing_tasks(context, lost)
-    return {app.id: app for app in apps if hosts_losing_tasks.isdisjoint(instance.host for instance in app.placed)}
+    return {id: app for id, app in apps.items() if id not in named and hosts_losing_tasks.isdisjoint(app.hosts)}
+
+
+def _summarize(app: AppState) -> WorkingApp:
+    return WorkingApp(
+        revision=_read_revision(app),
+        instances=app.desired_instances,
+        hosts=frozenset(instance.host for instance in app.placed),
+        served_routes=frozenset((url.port_index, url.host_name) for url in app.urls if url.state == UrlState.SERVED),
+        unserved_urls=frozenset(url.url for url in app.urls if url.state != UrlState.SERVED),
+        has_crashed=_has_crashed_lately(app),
+    )
+
+
+def _has_crashed_lately(app: AppState) -> bool:
+    return app.failure is not None and app.failure.state == "TASK_FAILED" and app.failure.age < RECENT_CRASH_SECONDS
 
 
 def _find_agents_losing_tasks(context: ClusterReader, lost_hosts: Collection[str]) -> set[str]:
@@ -104,7 +135,9 @@ def _find_agents_losing_tasks(context: ClusterReader, lost_hosts: Collection[str
     return warned_names | hostnames([*unreachable, *stopped, *warned])
 
 
-def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, excluded_hosts: Collection[str]) -> None:
+def await_working(
+    context: ClusterReader, expected: Mapping[str, WorkingApp], *, excluded_hosts: Collection[str]
+) -> None:
     """Poll Marathon until each of the `expected` apps has been seen working once.
 
     Raises MesosctlError if some apps do not work within `SETTLE_SECONDS`. If the only open question is whether the
@@ -119,10 +152,11 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, e
     has_announced_wait = False
     pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
     while True:
-        if current := _fetch_listing(context, hosts):
+        current = _fetch_listing(context, hosts)
+        if isinstance(current, Listing):
             pending = _find_shortfalls(context, {id: expected[id] for id in pending}, _decode_states(current))
         else:
-            pending = dict.fromkeys(pending, Shortfall("Marathon does not answer"))
+            pending = dict.fromkeys(pending, current)
         if not pending:
             return
 
@@ -146,18 +180,20 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, e
         time.sleep(POLL_SECONDS)
 
 
-def _fetch_listing(context: ClusterReader, hosts: Sequence[Host]) -> Listing | None:
-    """Fetch Marathon's apps. If the login is refused, raise an error that says how far the operation has come."""
+def _fetch_listing(context: ClusterReader, hosts: Sequence[Host]) -> Listing | Shortfall:
+    """Return Marathon's apps, or why they are unknown. For a refused login, raise an error."""
     try:
-        return listing.fetch_listing(context, hosts)
+        return listing.fetch_listing(context, hosts, must_reach=True) or Shortfall("Marathon does not answer")
     except TransportError as refusal:
+        if not is_refused_login(refusal):
+            return Shortfall(f"not checked, because SSH reaches no Marathon: {refusal.what}", is_certain=False)
         what = f"{refusal.what}\nThe changes were made, but the apps could not be checked afterwards."
         fix = "\n  ".join(filter(None, (refusal.fix, "when you can log in again, run: mesosctl app list")))
         raise TransportError(refusal.cause, what, host=refusal.host, fix=fix) from None
 
 
 def _find_shortfalls(
-    context: ClusterReader, expected: Mapping[str, AppState], current: Mapping[str, AppState]
+    context: ClusterReader, expected: Mapping[str, WorkingApp], current: Mapping[str, AppState]
 ) -> dict[str, Shortfall]:
     """Return a shortfall for each expected app that does not work yet, by id.
 
@@ -165,31 +201,29 @@ def _find_shortfalls(
     """
     if destroyed := [id for id in expected if id not in current]:
         context.events.warn(f"note: Marathon no longer has {list_some(destroyed, 'apps')}")
-    unchanged = (id for id in expected if id in current and _read_revision(current[id]) == _read_revision(expected[id]))
+    unchanged = (id for id in expected if id in current and _read_revision(current[id]) == expected[id].revision)
     return {id: shortfall for id in unchanged if (shortfall := _find_shortfall(expected[id], current[id]))}
 
 
-def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
+def _find_shortfall(before: WorkingApp, now: AppState) -> Shortfall | None:
     """Return why the app works less well now than before the operation, or None if it has recovered."""
     # Between two crashes, the app may look ready. `cause` is Marathon's explanation of what is wrong.
     if now.crash_loop:
-        return Shortfall(now.cause)
+        return Shortfall(now.cause, is_certain=not before.has_crashed)
     # After a master's failover, some agents may not have reconnected yet. Their tasks look ready, but that is only the
     # tasks' last known state.
     if now.diagnosis and now.diagnosis.absent_hosts:
         return Shortfall(now.cause)
-    if now.ready_count < before.desired_instances:
-        counts = f"{now.ready_count} of {plural(before.desired_instances, 'instance')} ready"
+    if now.ready_count < before.instances:
+        counts = f"{now.ready_count} of {plural(before.instances, 'instance')} ready"
         return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)
 
     # A URL is lost if the ingress served it before and does not now. URLs are matched by their route (port and host
     # name). A service port has one URL on each ingress host, all with the same route. So also exclude each URL that was
     # already unserved before the operation.
-    served_routes = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
-    unserved_urls = {url.url for url in before.urls if url.state != UrlState.SERVED}
     lost_urls: list[AppUrl] = []
     for url in now.urls:
-        was_served = (url.port_index, url.host_name) in served_routes and url.url not in unserved_urls
+        was_served = (url.port_index, url.host_name) in before.served_routes and url.url not in before.unserved_urls
         if was_served and url.state != UrlState.SERVED:
             lost_urls.append(url)
     if not lost_urls:
@@ -217,15 +251,15 @@ def _is_working(app: AppState) -> bool:
     return 0 < app.desired_instances <= app.ready_count
 
 
-def _read_revision(app: AppState) -> object:
-    """Return a value that changes when somebody changes or scales the app.
+def _read_revision(app: AppState) -> str:
+    """Return a checksum that changes when somebody changes or scales the app.
 
     The app's version would not do, because draining an agent scales the app up and back down. That changes the version,
     but leaves this value as it was.
     """
-    if is_pod(app.spec):
-        return definition_of(app.spec)
-    return (app.spec.get("versionInfo") or {}).get("lastConfigChangeAt", app.version), app.desired_instances
+    changed_at = (app.spec.get("versionInfo") or {}).get("lastConfigChangeAt", app.version)
+    revision = definition_of(app.spec) if is_pod(app.spec) else (changed_at, app.desired_instances)
+    return hashlib.sha256(json.dumps(revision, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _format_shortfalls(pending: Mapping[str, Shortfall]) -> Iterator[str]:
@@ -238,7 +272,7 @@ def _format_shortfalls(pending: Mapping[str, Shortfall]) -> Iterator[str]:
 
 def _make_broken_apps_error(context: ClusterReader, broken: Mapping[str, Shortfall]) -> MesosctlError:
     headline = f"{context.action} has made all its changes, but these apps worked before and do not now:"
-    return MesosctlError(
+    return BrokenAppsError(
         "\n".join([headline, *_format_shortfalls(broken)]),
         fix="`mesosctl doctor` shows the cause, and `mesosctl audit` lists the changes",
     )

@@ -212,7 +212,7 @@ class _Accounts(NamedTuple):
 
     @classmethod
     def from_flags(cls, flags: Mapping[str, str]) -> _Accounts:
-        return cls(flags.get("task_user") or flags.get("mesos_user") or "root", "group_users" in flags)
+        return cls(task_user.read_default_account(flags), "group_users" in flags)
 
 
 def _find_account_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
@@ -222,7 +222,7 @@ def _find_account_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
     account. Persistent volumes are not affected, because the agent gives them to the new account. Nothing is lost if
     the new account is root.
     """
-    new = _Accounts.from_flags({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
+    new = _Accounts.from_flags(task_user.list_declared_flags(cluster))
     present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in host_facts if facts.mesos.marathon}
     is_unchanged = all(accounts == new for accounts in present)
     if new.shared == "root" or is_unchanged:

@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
+import msgspec
+
 from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
@@ -21,13 +23,14 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.support.frozen import frozen
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.tasks.common.local_http import pack_output, unpack_ok_response
+from mesosctl.tasks.installed import with_installed_access
 from mesosctl.tasks.marathon import service
 from mesosctl.tasks.marathon.configuration import NAME as MARATHON
 from mesosctl.transport import TransportError
 
 Json = dict[str, Any]
 
-_APPS = "/v2/apps?embed=apps.tasks&embed=apps.deployments&embed=apps.diagnosis"
+_APPS = "/v2/apps?embed=apps.tasks&embed=apps.deployments&embed=apps.diagnosis&embed=apps.lastTaskFailure"
 _PODS = "/v2/pods/::status"
 _JOBS = "/v1/jobs"
 _TIMEOUT = 60.0
@@ -40,6 +43,20 @@ class Listing:
     apps: Sequence[Json] = ()
     pods: Sequence[Json] = ()
     jobs: Sequence[Json] = ()
+
+
+class WorkingApp(msgspec.Struct, frozen=True, kw_only=True):
+    """What an app or a pod has to do again after an operation. It may be stored, and has no part of the definition."""
+
+    revision: str
+    """A checksum that changes when somebody changes or scales the app."""
+    instances: int
+    hosts: frozenset[str]
+    served_routes: frozenset[tuple[int, str | None]]
+    """The port index and the host name of each URL that the ingress served."""
+    unserved_urls: frozenset[str]
+    has_crashed: bool = False
+    """Whether a task had failed shortly before the operation. Further crashes then cause only a warning."""
 
 
 def was_marathon_ever_started(context: ClusterReader) -> bool:
@@ -83,34 +100,42 @@ def fetch_from_running(
     return fetch_listing(context, candidates, with_jobs=with_jobs)
 
 
-def fetch_listing(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
+def fetch_listing(
+    context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False, must_reach: bool = False
+) -> Listing | None:
     """Ask the Marathons on these hosts in turn, and return the first listing.
 
     Return None if none of them gives a listing, for example because no leader is elected. Raise TransportError if
-    no Marathon could be asked, and a host has refused the login.
+    no Marathon could be asked, and a host has refused the login or `must_reach` is true.
     """
     if not hosts:
         return None
     with context.on(*hosts).open_run() as run:
-        return fetch_in_run(run, hosts, with_jobs=with_jobs)
+        run.known_facts = context.facts
+        return fetch_in_run(run, hosts, with_jobs=with_jobs, must_reach=must_reach)
 
 
-def fetch_in_run(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
+def fetch_in_run(
+    run: Run, hosts: Sequence[Host], *, with_jobs: bool = False, must_reach: bool = False
+) -> Listing | None:
     """Like `fetch_listing`, but use the connections of a run that is already open."""
     errors: list[TransportError] = []
     for host in hosts:
-        program = _build_program(run.cluster, host, with_jobs=with_jobs)
+        # Marathon keeps its installed port and protocol until the operation restarts it.
+        installed = with_installed_access(run.cluster, run.facts.get(host.name) or run.known_facts.get(host.name))
+        programs = (_build_program(cluster, host, with_jobs=with_jobs) for cluster in (installed, run.cluster))
         try:
-            answer = ask_one(run, host, program, PrintedValues, timeout=_TIMEOUT)
+            for program in dict.fromkeys(programs):
+                if listing := _parse_listing(ask_one(run, host, program, PrintedValues, timeout=_TIMEOUT)):
+                    return listing
         except TransportError as error:
             errors.append(error)
-            continue
-        if listing := _parse_listing(answer):
-            return listing
 
     if len(errors) == len(hosts):
         for failure in errors:
             raise_if_refused(failure)
+        if must_reach:
+            raise errors[0]
     return None
 
 

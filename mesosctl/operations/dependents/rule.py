@@ -7,7 +7,7 @@ has the checks for planning, and the module `after` has the final check.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
 from mesosctl.engine.run import AppWatch, Run
@@ -16,7 +16,7 @@ from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations.base import Impact
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import before, docker_restart, listing
-from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.dependents.listing import Listing, WorkingApp
 from mesosctl.operations.refusals import refuse
 
 
@@ -35,6 +35,8 @@ class Dependents:
     """The names of the hosts that the operator has given up as lost. They must not be contacted."""
     losses: list[str] = field(default_factory=list, init=False)
     """A line for each thing that apps or jobs will lose, to be shown with the plan. `check` fills this list."""
+    inherited: Mapping[str, WorkingApp] = field(default_factory=dict, init=False)
+    """The apps that worked before an earlier operation that failed or was interrupted. They must work too."""
     _listing: Listing | None = field(default=None, init=False)
     """Marathon's apps before the first change, or None if Marathon has not been asked or did not answer."""
     _has_asked_marathon: bool = field(default=False, init=False)
@@ -92,11 +94,23 @@ class Dependents:
             self._fetch_listing(with_jobs=False)
         # Marathon has run in this cluster, but does not answer now.
         is_silent = self._listing is None and listing.was_marathon_ever_started(self.context)
-        if is_silent:
+        if is_silent and not self.inherited:
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
 
         may_have_apps = is_silent or (self._listing and self._listing.apps)
         return self._watch_restart if may_have_apps else None
+
+    def select_working(self) -> dict[str, WorkingApp]:
+        """Return the apps and pods that must work after the operation, by id."""
+        earlier = self._listing or Listing()
+        if not (self.impact.checks_apps_afterwards and (earlier.apps or earlier.pods or self.inherited)):
+            return {}
+
+        # This import is local, so that an operation without changes does not load Marathon's model.
+        from mesosctl.operations.dependents import after
+
+        named = {*self._ids_with_losses, *self.impact.interrupted}
+        return after.select_working_apps(self.context, earlier, self.inherited, named=named, lost=self.lost)
 
     def await_working(self, edited_cluster: Cluster | None) -> None:
         """Wait until the apps that worked before the operation work again.
@@ -104,21 +118,11 @@ class Dependents:
         Raises MesosctlError if an app does not recover, unless the plan has warned about that app. If the operation has
         rewritten the inventory, `edited_cluster` is the cluster that the new inventory declares.
         """
-        context, earlier = self.context, self._listing
-        if not self.impact.checks_apps_afterwards:
-            return
-        if not earlier or not (earlier.apps or earlier.pods):
-            return
+        if expected := self.select_working():
+            from mesosctl.operations.dependents import after
 
-        # This import is local, so that an operation without changes does not load Marathon's model.
-        from mesosctl.operations.dependents import after
-
-        expected = after.select_working_apps(
-            context, earlier, named={*self._ids_with_losses, *self.impact.interrupted}, lost=self.lost
-        )
-        if edited_cluster:
-            context = context.with_cluster(edited_cluster)
-        after.await_working(context, expected, excluded_hosts={*self.lost, *self.impact.leaving})
+            context = self.context.with_cluster(edited_cluster) if edited_cluster else self.context
+            after.await_working(context, expected, excluded_hosts={*self.lost, *self.impact.leaving})
 
     def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
         """Call `restart`, which restarts Docker on the host, and wait for the apps to recover.

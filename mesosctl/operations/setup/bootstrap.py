@@ -87,6 +87,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     """What happens if a new host fails a check of `mesosctl check`. With None, the checks do not run."""
     offers_renaming: bool = False
     """Whether the question also asks for consent to a new name, for which a script needs `--accept cluster-name`."""
+    checks_services = True
     may_shrink = True
     """Accept an inventory in which only one of the cluster's servers is left.
 
@@ -191,7 +192,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             outcome = _apply_as_upgrade(plan, context)
         else:
             # The usual case, which continues in `workflow.run_steps`.
-            report = context.apply_steps(plan.steps, diff=context.diff, release_locks=True)
+            report = context.apply_steps(plan.steps, diff=context.diff, release_locks=True, guarded=True)
             proxy.explain_failures(context, report)
             outcome = canary.Upgraded(report=report)
 

@@ -25,6 +25,7 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.parts.services import make_stop_step
 from mesosctl.operations.preconditions import require_spare_voter
+from mesosctl.operations.regressions import baseline
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.text import host_list
@@ -96,7 +97,13 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         return Impact(interrupted=plan.affected_ids, removed_roles=plan.former.missing_features)
 
     def apply(self, plan: RollbackPlan, context: ClusterWriter) -> Outcome:
-        return Outcome(report=context.on(*plan.hosts).apply_steps(plan.steps, diff=context.diff, release_locks=True))
+        report = context.on(*plan.hosts).apply_steps(plan.steps, diff=context.diff, release_locks=True)
+
+        keepers = [context.cluster.host(name) for name, facts in context.facts.items() if facts.record.baseline]
+        if keepers and not report.failed:
+            with context.open_run() as run:
+                baseline.delete(run, keepers)
+        return Outcome(report=report)
 
 
 def _list_working_roles_to_restart(dry_run: Report, statuses: Mapping[str, HostStatus]) -> list[Role]:

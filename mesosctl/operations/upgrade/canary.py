@@ -1,7 +1,9 @@
 """Rolls out an upgrade: first to a few hosts, the *canaries*, and to all others only if the canaries still work.
 
-The canaries are rolled back automatically if the upgrade fails on one of them, or if one of their services does not
-recover. `mesosctl upgrade` uses this module, and so does a `mesosctl bootstrap` that changes the version.
+The canaries are rolled back automatically if the upgrade fails on one of them, or if the cluster can no longer do
+what it could before (see `operations/regressions`).
+
+`mesosctl upgrade` uses this module, and so does a `mesosctl bootstrap` that changes the version.
 """
 
 from __future__ import annotations
@@ -13,17 +15,13 @@ from mesosctl.engine.failure_causes import raise_refused_login
 from mesosctl.engine.step import Step
 from mesosctl.inspection.status import status
 from mesosctl.model import Host
-from mesosctl.model.report import HostFailure, Report, Status
+from mesosctl.model.report import Report, Status
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.frozen import frozen
-from mesosctl.support.polling import wait_until
 from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
-
-RECOVERY_SECONDS = 180
-"""How long the services of an upgraded host may take to work again. Leaders may change meanwhile."""
 
 
 @frozen(kw_only=True)
@@ -67,15 +65,23 @@ def roll_out(
     """
     report = None
     if canaries:
-        report = context.on(*canaries).apply_steps(steps, diff=context.diff)
-        _check_recovery(context, report, before, canaries)
+        report = context.on(*canaries).apply_steps(steps, diff=context.diff, guarded=True)
+        guard = context.lazy_guard.guard if context.lazy_guard else None
         if report.interrupted:
             return Upgraded(report=report)
+
         if report.failed:
-            return Upgraded(report=report, canary_failure=_roll_back(context, before, canaries))
+            _blame_upgrade(report)
+            failure = _roll_back(context, before, canaries)
+            if guard and not failure.not_restored:
+                guard.discard()
+            return Upgraded(report=report, canary_failure=failure)
+        if guard:
+            # The services of a canary that refuses the login are unknown, and that is no reason to roll it back.
+            raise_refused_login({host.name: guard.disconnected.get(host.name) for host in canaries})
 
     if not report or len(canaries) < len(context.limit.hosts):
-        all_hosts_report = context.apply_steps(steps, diff=context.diff)
+        all_hosts_report = context.apply_steps(steps, diff=context.diff, guarded=True)
         report = merge_canary_report(all_hosts_report, report) if report else all_hosts_report
 
     if not report.failed:
@@ -104,30 +110,11 @@ def merge_canary_report(report: Report, canary_report: Report) -> Report:
     return replace(report, hosts=hosts, seconds=canary_report.seconds + report.seconds)
 
 
-def _check_recovery(
-    context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]
-) -> None:
-    """Wait for the canaries' services to work again, and mark a host as failed in `report` if a service stays broken.
-
-    Only services that worked before the upgrade count. Nothing is checked if the report has a failure already.
-    """
-    broken: dict[str, Sequence[str]] = {}
-
-    def have_recovered() -> bool:
-        after, poll = gather_statuses(context)
-        # The services of a canary that refuses the login are unknown, and that is no reason to roll it back.
-        raise_refused_login({host.name: poll.failures.get(host.name) for host in canaries})
-        for host in canaries:
-            current = after.get(host.name) or HostStatus(host=host.name)
-            broken[host.name] = upgrade.find_broken_services(before[host.name], current)
-        return not any(broken.values())
-
-    if report.failed or wait_until(have_recovered, timeout=RECOVERY_SECONDS, interval=1):
-        return
-    for name, services in broken.items():
-        if services:
-            message = f"{', '.join(services)} did not recover after the upgrade"
-            report.hosts[name].failure = HostFailure(cause="upgrade", message=message)
+def _blame_upgrade(report: Report) -> None:
+    """Give the canaries whose services did not recover the failure `upgrade`."""
+    for host in report.hosts.values():
+        if host.failure and host.failure.cause == "lost-service":
+            host.failure = replace(host.failure, cause="upgrade")
 
 
 def _roll_back(context: ClusterWriter, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> CanaryFailure:

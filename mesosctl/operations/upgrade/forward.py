@@ -46,6 +46,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     chosen_versions: Mapping[str, str]
     """The versions that `--to` has chosen from the package repositories, under the keys `mesos` and `zookeeper`."""
     action = "upgrade"
+    checks_services = True
 
     def preconditions(self) -> Sequence[Precondition]:
         # ZooKeeper and the masters must keep their quorum while a server restarts. So the quorum must be able to spare

@@ -278,19 +278,6 @@ def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -
     return chosen
 
 
-def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
-    """Return the names of a host's services that worked before, and do not work now."""
-
-    def list_working(status: HostStatus) -> list[str]:
-        active = {service.name for service in status.services if service.state == "active"}
-        # A service works if its unit is active, and the service also reports a working state in `standings`.
-        standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
-        return [name for name in active if (standing := standings[name]) and standing.state.works]
-
-    still_working = list_working(after)
-    return sorted(name for name in list_working(before) if name not in still_working)
-
-
 def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return a description of each pending change of the inventory that a rollback could not undo.
 

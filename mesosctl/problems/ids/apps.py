@@ -200,6 +200,13 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "offers-withheld",
+        meaning="An app cannot start, because the master offers Marathon nothing, although agents have free resources.",
+        advice="If the masters have the flag `whitelist`, list the agents in its file, under the names that "
+        "`mesosctl nodes` shows. Otherwise check whether a quota keeps the resources from Marathon's role.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "apps-stuck",
         meaning="An app cannot start or cannot be reached. The cause seems to be in the cluster and not in the app, "
         "but `doctor` could not identify it.",

@@ -2,6 +2,10 @@
 
 from mesosctl.problems.ids import IdKind, declare
 
+_UNDO_OR_ACCEPT = (
+    "Undo the edit of the inventory, and run `mesosctl bootstrap`. If you intend the loss, pass this id to `--accept`."
+)
+
 IDS = (
     declare(
         IdKind.FAILURE,
@@ -139,6 +143,39 @@ IDS = (
         "does not take down more instances.",
         advice="Find the cause with `mesosctl doctor`. Fix it before you run the same command again, because that "
         "continues with the other agents.",
+    ),
+    declare(
+        IdKind.FAILURE,
+        "lost-service",
+        meaning="A service that worked [before the change](../bootstrap.md#if-a-change-breaks-the-cluster) keeps "
+        "exiting, does not answer, or has lost its connection to the master or to Marathon.",
+        advice=f"`mesosctl logs SERVICE --limit HOST` shows its errors. {_UNDO_OR_ACCEPT}",
+    ),
+    declare(
+        IdKind.FAILURE,
+        "lost-offers",
+        meaning="Since the change, new tasks cannot use an agent's free resources. For example, the masters' "
+        "`whitelist` does not list the agent, or the agent no longer reaches Docker.",
+        advice=_UNDO_OR_ACCEPT,
+    ),
+    declare(
+        IdKind.FAILURE,
+        "lost-launch",
+        meaning="A test task started before the change, but no longer does. Running apps may still work, but they "
+        "could not be restarted or replaced.",
+        advice=_UNDO_OR_ACCEPT,
+    ),
+    declare(
+        IdKind.FAILURE,
+        "lost-tasks",
+        meaning="An agent's restart has ended tasks that should have survived it. No further agent was restarted.",
+        advice=_UNDO_OR_ACCEPT,
+    ),
+    declare(
+        IdKind.FAILURE,
+        "lost-apps",
+        meaning="Apps that were ready and reachable before the change have not recovered.",
+        advice=f"`mesosctl doctor` shows the cause. {_UNDO_OR_ACCEPT}",
     ),
     declare(
         IdKind.FAILURE,

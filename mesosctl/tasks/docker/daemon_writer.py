@@ -49,6 +49,7 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
         check=script.preamble + check,
         apply=script.preamble + apply,
         restarts=engine.service if change.restarts and engine.running and not moves_at_once else "",
+        reread_by=(engine.service,) if engine.running and change.needs else (),
         files=tuple(File(path=path, content=text) for path, text in script.list_files(change.new).items() if text),
         diff="\n".join(_list_diff_lines(engine.config, change)),
         purpose=_describe_change(change, facts),

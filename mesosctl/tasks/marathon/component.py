@@ -281,6 +281,7 @@ COMPONENT = Component(
         key="marathon",
         summary_key="marathon",
         ask=build_status_script,
+        ask_briefly=lambda cluster, host: f'tell marathon "$({service.build_leadership_query(cluster, host)})"\n',
         read=parse_status,
         judge=judge_marathons,
         problems=lambda state: state.set_aside,

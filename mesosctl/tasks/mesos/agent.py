@@ -124,9 +124,13 @@ def _find_folders_in_use(facts: Facts) -> Folders:
     return Folders(data=service.list_work_dirs(facts.mesos.agent))
 
 
+def _build_registration_script(cluster: Cluster, host: Host) -> str:
+    return f"if {service.build_registration_check(cluster, host)}; then tell registered yes; fi\n"
+
+
 def _build_status_script(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints the values for an `AgentState`, leaving out those that do not apply to the host."""
-    script = f"if {service.build_registration_check(cluster, host)}; then tell registered yes; fi\n"
+    script = _build_registration_script(cluster, host)
     # Only mesosctl's own agent sets items aside. `pack_output` compresses the agent's response into a single word.
     if cluster.can(Capability.SET_ASIDE):
         script += f'tell agent_set_aside "$({pack_output(service.build_agent_set_aside_query(cluster, host))})"\n'
@@ -241,6 +245,11 @@ COMPONENT = Component(
     before_reset=_build_task_stopper,
     # How `status` examines an agent. In the JSON output, the field `registered` has the result of `_is_registered`.
     probe=Probe(
-        key="registered", ask=_build_status_script, read=_parse_status, problems=_find_problems, document=_is_registered
+        key="registered",
+        ask=_build_status_script,
+        ask_briefly=_build_registration_script,
+        read=_parse_status,
+        problems=_find_problems,
+        document=_is_registered,
     ),
 )

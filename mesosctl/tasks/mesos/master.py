@@ -127,7 +127,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [service.master_service(cluster, host, facts)] if host.has(Role.MASTER) else []
 
 
-def build_status_script(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host, *, brief: bool = False) -> str:
     """Return the shell commands that query a host's master and print its state for `parse_status`.
 
     The commands use two of mesosctl's shell functions. `tell KEY VALUE` prints one value, and `metrics PATTERN` prints
@@ -140,11 +140,13 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     2. for each framework, whether it is subscribed,
     3. the list of agents,
     4. the registry records that the master cannot read.
+
+    With `brief`, those records and a follower's leader are left out.
     """
     # Only mesosctl's own master reports unreadable records. For any other master, run the shell's no-op `:`.
-    set_aside_query = (
-        pack_output(service.build_master_set_aside_query(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
-    )
+    asks_set_aside = cluster.can(Capability.SET_ASIDE) and not brief
+    set_aside_query = pack_output(service.build_master_set_aside_query(cluster, host)) if asks_set_aside else ":"
+    leader_query = ":" if brief else service.build_leader_query(cluster, host)
     return f"""\
 _standing=$({service.build_leadership_query(cluster, host)})
 tell standing "$_standing"
@@ -155,7 +157,7 @@ if [ "$_standing" = leader ]; then
 	tell slaves "$({pack_output(service.build_agents_query(cluster, host))})"
 	tell master_set_aside "$({set_aside_query})"
 elif [ -n "$_standing" ]; then
-	tell follows "$({service.build_leader_query(cluster, host)})"
+	tell follows "$({leader_query})"
 fi
 """
 
@@ -167,7 +169,7 @@ def parse_status(answer: PrintedValues) -> MasterState:
 
     agents = unpack_agents(answer.first("slaves"))
     # The metric is a fallback for when the list of agents is missing.
-    connected_agents = sum(map(_is_connected, agents)) or int(metrics.get("master/slaves_active", 0))
+    connected_agents = sum(map(is_connected, agents)) or int(metrics.get("master/slaves_active", 0))
 
     # Draining an agent deactivates it.
     deactivated = [agent for agent in agents if agent.get("deactivated")]
@@ -189,14 +191,14 @@ def parse_status(answer: PrintedValues) -> MasterState:
     )
 
 
-def _is_connected(agent: Mapping[str, Any]) -> bool:
+def is_connected(agent: Mapping[str, Any]) -> bool:
     # The master reports a drained (deactivated) agent as not `active`, although that agent is connected.
     return bool(agent.get("active", True) or agent.get("deactivated", False))
 
 
 def _is_cut_off(agent: Mapping[str, Any]) -> bool:
     """Return whether an agent has resources in use but no connection to the master."""
-    return not _is_connected(agent) and any((agent.get("used_resources") or {}).values())
+    return not is_connected(agent) and any((agent.get("used_resources") or {}).values())
 
 
 def _describe_repair(item: SetAside) -> str:
@@ -305,6 +307,7 @@ COMPONENT = Component(
         key="master",
         summary_key="masters",
         ask=build_status_script,
+        ask_briefly=lambda cluster, host: build_status_script(cluster, host, brief=True),
         read=parse_status,
         judge=judge_masters,
         problems=lambda state: state.set_aside,

@@ -6,6 +6,8 @@ group of apps gets its own "group account". The agents create the group accounts
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Account, Command, Resource
@@ -72,6 +74,16 @@ def agent_flags(cluster: Cluster) -> dict[str, str]:
     """Return the flag that makes an agent create an account for each group of apps, if that feature is on."""
     name = cluster.hardening.task_user
     return {"group_users": name} if name and _uses_group_accounts(cluster) else {}
+
+
+def read_default_account(flags: Mapping[str, str]) -> str:
+    """Return the account of the commands that have no `user`, under a Marathon with these flags."""
+    return flags.get("task_user") or flags.get("mesos_user") or "root"
+
+
+def list_declared_flags(cluster: Cluster) -> dict[str, str]:
+    """Return the inventory's flags for Marathon, together with those that follow from `hardening`."""
+    return {**marathon_flags(cluster, bundled=True), **cluster.marathon.flags}
 
 
 def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:

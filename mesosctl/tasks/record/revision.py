@@ -29,6 +29,8 @@ from mesosctl.tasks.ssh.keys import extract_key
 from mesosctl.templates.filters import sh
 
 RECORD, PASSWORDS = f"{STATE_DIR}/record.json", f"{STATE_DIR}/passwords.json"
+BASELINE = f"{STATE_DIR}/baseline.json"
+"""What worked before a change that has not passed its check yet. See `operations/regressions`."""
 RESOURCE_NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for other control machines"}
 _PURPOSES = {
     RECORD: Purpose(
@@ -99,7 +101,7 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
 
 def build_file_removal(path: str) -> Resource:
-    """Return the resource that deletes one of the two files in `mesosctl reset`.
+    """Return the resource that deletes one of the two files in `mesosctl reset`, and any baseline with it.
 
     `reset` runs `revert` if `check` succeeds. The resource has no other use, so `apply` never runs.
     """
@@ -107,7 +109,7 @@ def build_file_removal(path: str) -> Resource:
         name=RESOURCE_NAMES[path],
         check=f"[ -e {path} ]",
         apply="false",
-        revert=f"rm -f {path}",
+        revert=f"rm -f {path} {BASELINE}",
         purpose=_PURPOSES[path],
     )
 

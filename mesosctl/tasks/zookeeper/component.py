@@ -128,10 +128,13 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     # mesosctl keeps the marker file `dirty/zookeeper` while the server needs a restart. zoo.cfg may already enable TLS
     # then, but the running server has not read that setting. So the test uses no TLS while the marker exists.
     refuses = service.build_session_refusal_test(cluster, "_srvr", restart_marker=f"{STATE_DIR}/dirty/zookeeper")
+    return f"{_build_mode_script(cluster, host)}if {refuses}; then tell refuses_sessions yes; fi\n"
+
+
+def _build_mode_script(cluster: Cluster, host: Host) -> str:
     return f"""\
 _srvr=$({service.build_srvr_command(cluster)} | tr -d '\\r')
 printf '%s\\n' "$_srvr" | sed "s/^/$n srvr /"
-if {refuses}; then tell refuses_sessions yes; fi
 """
 
 
@@ -246,6 +249,7 @@ COMPONENT = Component(
         key="member",
         summary_key="ensemble",
         ask=build_status_script,
+        ask_briefly=_build_mode_script,
         read=parse_status,
         judge=judge_ensemble,
         problems=_find_problems,

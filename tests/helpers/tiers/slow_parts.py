@@ -66,6 +66,7 @@ FEATURES = {
         "cluster/test_editions",
         "cluster/test_docker_settings",
         "cluster/test_hosts_differ",
+        "cluster/test_mistaken_edits",
         "cluster/test_other_owners",
         "cluster/test_patch*",
         "cluster/test_upgraded_settings",

@@ -7,6 +7,7 @@ from typing import Any
 
 from msgspec import inspect
 
+from mesosctl.operations.regressions.baseline import Baseline
 from mesosctl.runtime import agent_protocol, needed_images, stored_data
 from mesosctl.runtime.agent import checkpoint, evictions, image_pruning, journal, trash, volume_keeper
 from mesosctl.runtime.agent.nested import checkpoint as nested_checkpoint
@@ -31,6 +32,7 @@ KINDS = (
 )
 ROOTS: dict[str, Any] = {
     "marker": stored_data.Marker,
+    "servers:baseline.json": Baseline,
     **{f"registry:{kind.name}/": kind.type for kind in KINDS},
     f"marathon:{records.FRAMEWORK}": str,
     f"marathon:{records.SUBSCRIBERS}": list[str],

@@ -19,6 +19,7 @@ from mesosctl.cli.output.health_lines import format_expiry_notices, format_troub
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inspection.doctor import work_causes
 from mesosctl.inspection.doctor.causes import diagnose, find_faulty_hosts
 from mesosctl.inspection.doctor.run import Examination
@@ -107,6 +108,16 @@ def test_apps_in_trouble_are_listed_and_the_cluster_stays_green():
 def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes):
     named = work_causes.find_apps_awaiting_agents(CLUSTER, status_with(app, drained=drained))
     assert [(cause.id, cause.hosts) for cause in named] == causes
+
+
+def test_agents_with_room_are_not_called_full_and_the_whitelist_is_named():
+    master = ServiceConfiguration(flags={"whitelist": "file:///etc/agents"})
+    facts = {"m1": replace(make_typical_facts("debian"), mesos=MesosFacts(master=master))}
+    status = status_with(waits("no-offers"))
+    [cause] = work_causes.find_withheld_offers(facts, status, ["a1"])
+    assert (cause.id, cause.hosts) == ("offers-withheld", ("a1",))
+    assert cause.fix.endswith("whitelist, file:///etc/agents")
+    assert list(work_causes.find_withheld_offers(facts, status, [])) == []
 
 
 @pytest.mark.parametrize(

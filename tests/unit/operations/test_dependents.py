@@ -2,6 +2,8 @@
 
 import copy
 import dataclasses
+from contextlib import nullcontext
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -97,6 +99,15 @@ def test_an_app_that_keeps_crashing_does_not_count_as_running(workload):
     loop = {"status": "failing", "message": "crashed 3 times", "failing": {"crashes": 3}}
     with pytest.raises(MesosctlError, match="/db: crashed 3 times"):
         run(Change(lambda: workload.apps["/db"]["diagnosis"].update(loop)))
+
+
+@pytest.mark.parametrize(("minutes_ago", "is_blamed"), [(1, False), (60, True)])
+def test_an_app_that_crashed_by_itself_just_before_may_keep_crashing(workload, minutes_ago, is_blamed):
+    crashed_at = (datetime.now(UTC) - timedelta(minutes=minutes_ago)).strftime("%Y-%m-%dT%H:%M:%S.000Z")
+    workload.apps["/db"]["lastTaskFailure"] = {"state": "TASK_FAILED", "timestamp": crashed_at}
+    loop = {"status": "failing", "message": "crashed 3 times", "failing": {"crashes": 3}}
+    with pytest.raises(MesosctlError, match="/db: crashed") if is_blamed else nullcontext():
+        assert "/db: crashed" in run(Change(lambda: workload.apps["/db"]["diagnosis"].update(loop)))[-1]
 
 
 def test_a_task_whose_agent_has_not_returned_after_a_failover_does_not_count_as_running(workload):

@@ -16,7 +16,6 @@ from mesosctl.operations.upgrade.canary import merge_canary_report
 from mesosctl.operations.upgrade.steps import (
     Former,
     choose_canaries,
-    find_broken_services,
     find_services_meant_to_run,
     refuse_unfinalized,
     refuse_upgrade,
@@ -64,18 +63,6 @@ def test_every_role_is_tried_before_the_other_hosts_follow() -> None:
 def agent(state: str, *, registered: bool) -> HostStatus:
     services = (ServiceState(name="mesos-agent", state=state),)
     return HostStatus(host="h1", services=services, standings={Role.AGENT: AgentState(registered)})
-
-
-def test_a_service_has_to_do_what_it_did_before() -> None:
-    works, idle, exits = (
-        agent("active", registered=True),
-        agent("active", registered=False),
-        agent("activating", registered=False),
-    )
-    assert not find_broken_services(works, works)
-    assert find_broken_services(works, idle) == find_broken_services(works, exits) == ["mesos-agent"]
-    assert find_broken_services(works, HostStatus(host="h1")) == ["mesos-agent"], "the host does not respond"
-    assert not find_broken_services(idle, exits), "it did not work before either"
 
 
 def test_a_rollback_starts_what_keeps_exiting_and_not_what_was_stopped() -> None:

@@ -1,0 +1,92 @@
+"""Tells the operator what a change has broken, which settings it changed, and where they are in place."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator
+
+from mesosctl.model import Role
+from mesosctl.model.report import HostFailure
+from mesosctl.operations.regressions.baseline import OFFER_KINDS, Baseline, Faults, Kind
+from mesosctl.operations.regressions.observer import Observer
+from mesosctl.problems import Problem
+from mesosctl.support.text import host_list, list_some, printable_line
+from mesosctl.tasks.components import COMPONENTS
+
+COMPONENT_BY_ROLE = {component.role: component for component in COMPONENTS}
+LOST_SERVICE, LOST_APPS = "lost-service", "lost-apps"
+_ID_BY_KIND = {
+    **dict.fromkeys(OFFER_KINDS, "lost-offers"),
+    Kind.LAUNCHES: "lost-launch",
+    Kind.KEEPS_TASKS: "lost-tasks",
+}
+_CHANGED_SETTING = re.compile(r"""^[-+]\s*(?:--(\w+)|(?:export )?["']?([A-Za-z][\w.-]*)["']?(?:=[^=]|: ))""")
+"""Matches the name in a diff's line such as `+export NAME=…`, `+ --NAME …` or `+ "NAME": …`."""
+
+
+def find_setting_names(diff: str) -> set[str]:
+    """Return the names of the settings that a file's diff adds, changes or removes."""
+    # The last flag of a command and the last item of a list end differently, so an addition changes their lines too.
+    lines = {re.sub(r'( \\| "\$@"|,)$', "", line) for line in diff.splitlines()[2:]}
+    changed = (line for line in lines if not {f"-{line[1:]}", f"+{line[1:]}"} <= lines)
+    return {match[1] or match[2] for line in changed if (match := _CHANGED_SETTING.match(line))}
+
+
+def group_faults(faults: Faults) -> Iterator[tuple[Problem, Faults]]:
+    """Yield a problem for each service and id, with the faults that it stands for.
+
+    Likely causes come before their consequences, and a problem describes only the most basic of its faults.
+    """
+    groups: dict[tuple[Role, str], Faults] = {}
+    roles, kinds = list(COMPONENT_BY_ROLE), list(Kind)
+    roles.append(roles.pop(roles.index(Role.NAMES)))  # it starts before Marathon, but depends on it
+    for ability in sorted(faults, key=lambda lost: (roles.index(lost.role), kinds.index(lost.kind), lost.host)):
+        groups.setdefault((ability.role, _ID_BY_KIND.get(ability.kind, LOST_SERVICE)), {})[ability] = faults[ability]
+
+    for (role, id), group in groups.items():
+        first = next(iter(group))
+        hosts = tuple(ability.host for ability in group if ability.host and ability.kind is first.kind)
+        text = printable_line(f"{COMPONENT_BY_ROLE[role].service} {group[first]}")
+        yield Problem(id, hosts, text, may_be_accepted=True), group
+
+
+def make_failure(observer: Observer, baseline: Baseline, faults: Faults, failed_hosts: Collection[str]) -> HostFailure:
+    """Return the failure for the `failed_hosts`, with the errors that the broken services have logged."""
+    ids: list[str] = []
+    lines: list[str] = []
+    for problem, group in group_faults(faults):
+        role = next(iter(group)).role
+        hosts = problem.hosts or [host.name for host in observer.cluster.with_role(role)]
+        has_own_words = problem.id != LOST_SERVICE or role in (Role.INGRESS, Role.NAMES)
+        keeps_exiting = any(ability.kind is Kind.RUNS for ability in group)
+        error = observer.fetch_error(COMPONENT_BY_ROLE[role], hosts) if keeps_exiting or not has_own_words else ""
+
+        place = "" if set(hosts) == set(failed_hosts) else f"on {host_list(hosts, 40)}, "
+        text = f"{place}{problem.text}" + (f"; its log says: {error}" if error else "")
+        lines.append(f"Also, {text}" if lines else text)
+        ids.append(problem.id)
+
+    message = observer.run.mask("\n".join([*lines, *describe_change(baseline)]))
+    return HostFailure(cause=ids[0], message=message, fix=advise(observer.context.action, ids))
+
+
+def describe_change(baseline: Baseline) -> Iterator[str]:
+    """Yield a line about the changed settings, and a line about the hosts that have them."""
+    files = sorted(baseline.changed_files.items(), key=lambda file: not file[1])
+    changes = [f"{list_some(sorted(names), 'settings')} in {path}" if names else path for path, names in files]
+    if changes:
+        yield f"Changed since this last worked: {list_some(changes, 'files')}"
+    if baseline.changed_hosts:
+        hosts = host_list(sorted(baseline.changed_hosts), 60)
+        yield f"The new files are on {hosts}. Any service that restarts there will read them."
+
+
+def advise(action: str, ids: Iterable[str]) -> str:
+    """Return the ways out of a failed check: undoing the change, or accepting its losses."""
+    undo = "undo the edit of the inventory, and run `mesosctl bootstrap`"
+    if action == "upgrade":
+        undo = "`mesosctl doctor` may show the cause"
+    elif action.startswith("proxy"):
+        undo = "restore the previous proxy with `mesosctl proxy set`, or undo an earlier edit with `mesosctl bootstrap`"
+    options = " ".join(f"--accept {id}" for id in dict.fromkeys(ids))
+    return f"{undo}. If you intend the loss, run this command again with {options}"

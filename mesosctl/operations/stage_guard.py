@@ -1,0 +1,61 @@
+"""The interface between the stages of a run and the check that they break nothing (`regressions/guard.py`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from typing import Protocol
+
+from mesosctl.engine.drift_check import ServiceChanges
+from mesosctl.engine.run import Run
+from mesosctl.engine.stage import StageRun
+from mesosctl.model import Cluster
+from mesosctl.model.report import HostFailure, Report
+from mesosctl.tasks import Stage
+
+CONFIRM = Stage("confirm", "Check that the cluster still works", components=())
+"""A failed check between two stages, or after the last one, is shown under this stage."""
+
+
+class RunStopped(Exception):
+    """A run has broken the cluster, and must not continue. The reason is already in the run's report."""
+
+
+class StageGuard(Protocol):
+    """Watches over the runs of one operation. `apply_stage` and the two checks raise RunStopped."""
+
+    @property
+    def disconnected(self) -> Mapping[str, HostFailure]:
+        """The hosts that were not checked, because their SSH connection was lost."""
+
+    def advance(self, run: Run, cluster: Cluster, stages_ahead: Collection[str]) -> None:
+        """Take note that the run has finished all its stages except these."""
+
+    def apply_stage(self, stage: Stage, stage_run: StageRun) -> None: ...
+
+    def check_progress(self) -> None:
+        """Check the services before the next stage, if any has changed since the last check."""
+
+    def check_result(self) -> None:
+        """Check the services and start a test task, after a run's last stage."""
+
+    def conclude(self, report: Report, edited_cluster: Cluster | None) -> None:
+        """Check the apps at the end of the operation. Raises MesosctlError if they do not work."""
+
+    def discard(self) -> None:
+        """Forget the operation's change, because it has been rolled back."""
+
+
+@dataclass
+class LazyGuard:
+    """Creates an operation's guard once a run is about to affect a service, so that other runs cost nothing."""
+
+    create: Callable[[Run, ServiceChanges], StageGuard]
+    has_unconfirmed_change: bool
+    """Whether an earlier run has not passed its check. The guard is then needed even if nothing changes."""
+    guard: StageGuard | None = None
+
+    def start_if_needed(self, run: Run, changes: ServiceChanges) -> StageGuard | None:
+        if not self.guard and (self.has_unconfirmed_change or changes.reconfigured or changes.restarted):
+            self.guard = self.create(run, changes)
+        return self.guard
