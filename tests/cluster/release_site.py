@@ -160,7 +160,7 @@ class WebApp:
 
         def is_reached() -> bool:
             app = self.fetch()
-            if app["deployments"] or app["env"]["VERSION"] != version:
+            if app["deployments"] or app["env"]["VERSION"] != version or app["tasksRunning"] != instances:
                 return False
             places = [(addresses.get(task["host"], task["host"]), task["ports"][0]) for task in app["tasks"]]
             answers = [send_request(*place, "GET", "/") for place in places]

@@ -25,7 +25,7 @@ from tests.cluster.traffic import count_errors
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(1800)]
 
-CHECKED = {"healthChecks": [{"protocol": "TCP", "intervalSeconds": 2, "delaySeconds": 1}]}
+CHECKED = {"healthChecks": [{"protocol": "TCP", "intervalSeconds": 2, "delaySeconds": 1, "gracePeriodSeconds": 60}]}
 READINESS = {
     "portDefinitions": [{"name": "http"}],
     "readinessChecks": [{"name": "warm-cache", "portName": "http", "intervalSeconds": 3, "timeoutSeconds": 2}],

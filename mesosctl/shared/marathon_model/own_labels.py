@@ -20,3 +20,6 @@ The label distinguishes such an app from one that a user has scaled to 0.
 """
 BY_RESTORE = "restore"
 """The value of the label `SUSPENDED` while an app waits for its data to be restored from a backup."""
+
+RESTARTED = "MESOSCTL_RESTARTED_AT"
+"""The time of a pod's last restart. Pods have no restart request, so a change of this label restarts them."""

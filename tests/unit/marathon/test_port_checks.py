@@ -68,7 +68,7 @@ def test_a_port_that_never_opens_fails_after_the_grace_period():
 def test_an_app_is_unserved_while_its_vip_is_refused(fields, result, cause):
     site = Site(**fields)
     assert site.diagnosis_after(LISTEN_SECONDS - 1, result).status == "running"
-    assert site.diagnosis_after(2, result).cause == cause
+    assert site.diagnosis_after(5, result).cause == cause
     assert site.diagnosis_after(10, BROKEN).status == "running"
 
 

@@ -13,7 +13,7 @@ from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from tests.unit.marathon.release_site import OPEN, REFUSED, Site
 
 ROLL_BACK = StartupCheck(rolls_back=True, timeout_seconds=10, stable_seconds=1)
-HEALTH_CHECKS = [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1}]
+HEALTH_CHECKS = [{"protocol": "TCP", "intervalSeconds": 2, "timeoutSeconds": 1, "gracePeriodSeconds": 100}]
 
 
 def test_the_last_good_definition_outlasts_the_limit_on_versions():
@@ -26,7 +26,7 @@ def test_the_last_good_definition_outlasts_the_limit_on_versions():
     assert (site.commands, site.diagnosis.last_good) == (["bad"], good)
 
     site.release(ROLL_BACK, env={})
-    site.run(18)
+    site.run(24)
     assert (site.commands, site.diagnosis.release.state) == (["v1"], "rolled-back")
 
 
@@ -35,7 +35,9 @@ def test_a_port_without_a_health_check_is_required_before_anything_stops():
     old = site.list_tasks("v1")
     site.answers["v2", Purpose.PORT, 1] = REFUSED
     site.release(StartupCheck(rolls_back=True), cmd="v2")
-    site.run(80)
+    site.run(110)
+    assert site.diagnosis.release.state == "deploying"
+    site.run(20)
     assert (site.list_tasks("v1"), site.commands) == (old, ["v1"])
     assert site.diagnosis.release.reason == "is not served: the port $PORT1 refuses connections on a1"
 
@@ -134,7 +136,12 @@ def test_a_settled_app_causes_no_writes_or_probes(answer):
 
 def test_the_whole_policy_travels_in_the_query():
     policy = StartupCheck(
-        rolls_back=True, patience_seconds=0, grace_seconds=300, timeout_seconds=0.5, allows_unserved=True
+        rolls_back=True,
+        patience_seconds=0,
+        grace_seconds=300,
+        timeout_seconds=0.5,
+        extends_timeout=True,
+        allows_unserved=True,
     )
     assert read_startup_check(make_mocked_request("PUT", str(URL("/v2/apps") % policy.to_query()))) == policy
 

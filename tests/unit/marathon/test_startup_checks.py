@@ -78,7 +78,7 @@ def test_each_replacement_must_open_the_port(later):
     site.run(2)
     good, bad = site.list_tasks("v2")
     site.answers |= {good: OPEN, bad: later}
-    site.run(LISTEN_SECONDS + PATIENCE)
+    site.run(LISTEN_SECONDS + PATIENCE + 5)
     failure = find_release_failure(site.diagnosis.symptoms)
     assert failure.message == "is not served: the port $PORT0 refuses connections on a1"
     assert (failure.symptom.task_id, site.diagnosis.deploying.stuck) == (bad, True)

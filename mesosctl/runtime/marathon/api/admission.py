@@ -284,17 +284,18 @@ class TreeAdmission:
         return planned
 
     def _find_image_sources(self, edits: Sequence[Edit]) -> dict[str, str]:
-        """Return the configuration whose image an app must run again, for each app that the edits roll back.
+        """Return the configuration whose image and ports apply again, for each app or pod that the edits roll back.
 
         A client rolls an app back by sending only the earlier `version`. Or it sends the earlier definition, and names
         its version in the query parameter `imageOf`.
         """
         sources = {}
         for edit in edits:
-            if edit.kind == "app" and isinstance(edit.raw, dict):
+            if edit.kind in ("app", "pod") and isinstance(edit.raw, dict):
+                find_version = self._context.archive.app_at if edit.kind == "app" else self._context.archive.pod_at
                 is_only_version = set(edit.raw) == {"id", "version"}
                 version = edit.raw["version"] if is_only_version else self._request.query.get("imageOf")
-                if isinstance(version, str) and (earlier := self._context.archive.app_at(edit.id, version)):
+                if isinstance(version, str) and (earlier := find_version(edit.id, version)):
                     sources[edit.id] = config_version(earlier)
         return sources
 

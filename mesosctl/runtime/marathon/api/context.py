@@ -187,6 +187,7 @@ def read_startup_check(request: web.Request) -> StartupCheck | None:
         patience_seconds=_read_query_seconds(request, "patienceSeconds", default=PATIENCE),
         grace_seconds=_read_query_seconds(request, "graceSeconds"),
         timeout_seconds=_read_query_seconds(request, "timeoutSeconds"),
+        extends_timeout=read_query_flag(request, "extendTimeout"),
         allows_unserved=read_query_flag(request, "allowUnserved"),
     )
 

@@ -1,7 +1,7 @@
 """Decides whether an instance works. Deployments, rollbacks, scaling, kills and drains all ask `assess`.
 
-An instance works if it runs, passes its health and readiness checks, and listens on the required ports, which are those
-of the app's `ReleaseRecord.baseline`. A release also puts its version on trial: while old instances are left, the new
+An instance works if it runs, passes its health and readiness checks, and listens on the required ports, whose rules are
+in `good_versions.py`. A release also puts its version on trial: while old instances are left, the new
 ones are only `READY` until one of them has worked for `stable_seconds`. The reconciler merely sees them become
 available later, so `upgradeStrategy` keeps its meaning.
 
@@ -16,12 +16,14 @@ from dataclasses import dataclass, field
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.crashes import Crashes
+from mesosctl.runtime.marathon.core.declared_times import compute_start_seconds
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
-from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks, can_probe
+from mesosctl.runtime.marathon.core.port_checks import PortChecks, can_probe
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
 from mesosctl.runtime.marathon.core.structs import (
     Assessment,
     Condition,
+    CrashKind,
     Goal,
     Instance,
     Release,
@@ -31,6 +33,7 @@ from mesosctl.runtime.marathon.core.structs import (
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability, PortState
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS, PATIENCE
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.names import describe_port
 
@@ -78,6 +81,7 @@ class Assessor:
     crashes: Crashes
     find_spec: Callable[[str], RunSpec | None]
     is_leaving: Callable[[Instance], bool]
+    is_stopping_in_time: Callable[[Instance], bool]
     may_serve: Callable[[Instance], bool]
     is_inherited: Callable[[Instance], bool]
     """Tells whether an earlier leader launched an instance's task."""
@@ -146,13 +150,13 @@ class Assessor:
             is_baseline=is_baseline,
             is_released=release is not None and release.configuration == configuration,
             has_checks=has_checks(spec),
-            ports=self.records.list_ports(spec, baseline),
+            ports=self.records.list_required_ports(spec),
             passed=available if is_baseline or is_current else _READY,
         )
         return terms
 
     def observe(
-        self, app: RunSpec, running: Sequence[Instance], *, probes_ports: bool = False, is_surveying: bool = False
+        self, app: RunSpec, instances: Sequence[Instance], *, probes_ports: bool = False, is_surveying: bool = False
     ) -> None:
         """Note which of these instances work, and whether the app's release has passed its trial.
 
@@ -161,14 +165,17 @@ class Assessor:
         earlier = self._observations.get(app.id, _Observation())
         observation = self._observations[app.id] = _Observation()
         now = self.clock.monotonic()
+        running = [instance for instance in instances if instance.is_running]
         for instance in running:
             if self.assess(instance, probes_ports=probes_ports).state.is_working:
                 task_id = instance.task_id
                 observation.working_since[task_id] = earlier.working_since.get(task_id, now)
 
-        if release := self.records.get(app.id).open_release:
+        record = self.records.get(app.id)
+        if release := record.open_release:
             seconds = release.compute_stable_seconds(app)
             has_old = any(not (release.is_replacement(instance) or self.is_crashing(instance)) for instance in running)
+            has_old = has_old or any(record.is_restartable(one) for one in instances if one.goal is Goal.RUNNING)
             seasoned = {id for id, since in observation.working_since.items() if now - since >= seconds}
             candidates = (instance for instance in running if instance.task_id in seasoned)
             is_stable = any(self.is_stable(one, seconds) for one in filter(release.is_replacement, candidates))
@@ -206,6 +213,30 @@ class Assessor:
         """Return whether the instance keeps crashing soon after its start."""
         series = self.crashes.find_ongoing_series(instance, instance.app, self.health.healthy(instance))
         return series is not None and series.lasted < LISTEN_SECONDS
+
+    def is_broken(self, instance: Instance) -> bool:
+        """Return whether the instance does not work, and has had its chance: it fails repeatedly or is overdue."""
+        assessment = self.assess(instance)
+        series = self.crashes.find_ongoing_series(instance, instance.app, self.health.healthy(instance))
+        if series and series.crashes > 1 and (series.kind is CrashKind.UNHEALTHY or series.lasted < LISTEN_SECONDS):
+            return not assessment.state.is_working
+        return assessment.state is Availability.STARTING and self.compute_start_time_left(instance) < -PATIENCE
+
+    def compute_start_time_left(self, instance: Instance) -> float:
+        """Return how many seconds of its start-up time a running instance has left. Afterwards this is negative."""
+        return instance.since + compute_start_seconds(instance.app) - self.clock.now()
+
+    def is_within_declared_time(self, instance: Instance) -> bool:
+        """Return whether the instance is starting or stopping, and its definition allows it to take this long."""
+        # A program that keeps crashing would otherwise be starting for ever.
+        series, release = self.crashes.get_series(instance), self.records.get(instance.app_id).open_release
+        if series and instance.goal is Goal.RUNNING:
+            has_run_before = release is not None and self._find_terms(instance.app).is_baseline
+            if series.crashes > 1 or not has_run_before:
+                return False
+        if self.is_leaving(instance):
+            return self.is_stopping_in_time(instance)
+        return self.compute_start_time_left(instance) > 0 and self.assess(instance).state is Availability.STARTING
 
     def is_withheld(self, instance: Instance) -> bool:
         """Return whether an instance that has not opened its ports should leave the requests to the others.
@@ -271,7 +302,9 @@ class Assessor:
         if instance.app.has_health_checks and not (healthy := self.health.healthy(instance)):
             # A failure that the network may have caused does not show that the instance is down.
             if healthy is False and not self.may_serve(instance):
-                return Assessment(Availability.DOWN, WaitsFor.HEALTH_CHECK)
+                is_trusted = self.health.has_been_healthy(instance) or self._find_terms(instance.app).is_baseline
+                may_recover = is_trusted and self.health.has_failures_left(instance)
+                return Assessment(Availability.DOWN, WaitsFor.HEALTH_CHECK, may_recover=may_recover)
             is_unknown = self.is_inherited(instance) and not self.health.has_probed_all_checks(instance)
             return Assessment(Availability.UNKNOWN if is_unknown else Availability.STARTING, WaitsFor.HEALTH_CHECK)
 

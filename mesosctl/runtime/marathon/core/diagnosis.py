@@ -32,7 +32,7 @@ from mesosctl.runtime.marathon.core.obstacles import (
     find_obstacle,
     make_no_room_obstacle,
 )
-from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
+from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.standstills import describe_lost_volumes
@@ -57,7 +57,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import (
     WaitsFor,
 )
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED, Availability
-from mesosctl.shared.marathon_model.answers.release import find_release_failure
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS, find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 
@@ -134,7 +134,7 @@ class Diagnoser:
         self._definition = definition
         self._ready = assessor.is_available
         self._may_serve = may_serve
-        self._symptoms = Symptoms(clock, instances, health, ports, definition, self._ready)
+        self._symptoms = Symptoms(clock, instances, health, ports, definition, assessor)
 
     def diagnose(
         self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()
@@ -154,7 +154,10 @@ class Diagnoser:
         counts = self._count_instances(app, active)
         failing = self._diagnose_crashes(app, active)
         waiting = self._diagnose_blocked_resizes(active, turn) if connected else None
-        waiting = waiting or self._diagnose_waiting(app, active, counts, connected)
+        # An old instance that finds no room to restart says nothing about the new version.
+        record, is_replacing = self._assessor.records.get(app.id), turn and not turn.waits_for
+        awaited = [one for one in active if one.task or not (is_replacing and record.is_restartable(one))]
+        waiting = waiting or self._diagnose_waiting(app, awaited, counts, connected)
         unhealthy = self._diagnose_unhealthy(active)
         absent = list(filter(self._agents.is_absent, active))
 
@@ -175,7 +178,6 @@ class Diagnoser:
             cause = _diagnose_without_problems(counts, urls, is_deploying=bool(turn))
         cause = self._refine_cause(app, cause, held)
 
-        record = self._assessor.records.get(app.id)
         diagnosis = Diagnosis(
             id=app.id,
             kind="pod" if isinstance(app, Pod) else "app",
@@ -192,7 +194,10 @@ class Diagnoser:
             downloads=self._launcher.downloads.list_progress(active),
             release=record.release.to_status() if record.release else None,
             last_good=record.last_good.version if record.last_good else "",
+            previous_good=record.earlier_good[0].version if record.earlier_good else "",
             awaiting_restore=tuple(HeldInstance(id=instance.id, suspended=instance.suspended) for instance in held),
+            within_declared_time=bool(turn or record.open_release)
+            and any(map(self._assessor.is_within_declared_time, instances)),
         )
 
         # A symptom is something that is wrong with the app, together with how long it has lasted.

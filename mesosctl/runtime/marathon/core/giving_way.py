@@ -5,7 +5,7 @@ example, an app may use the same host port on every agent, or need most of the c
 are the only reason why a new instance cannot start, one old instance *gives way*: it is stopped first.
 
 The app then lacks at most one instance, and at least one instance always keeps serving. No instance gives way if the
-app defines its own upgrade strategy, or has persistent volumes.
+app defines its own upgrade strategy, or has persistent volumes. Only a broken instance gives way despite a strategy.
 """
 
 from __future__ import annotations
@@ -69,9 +69,10 @@ class GivingWay:
         app = desired.app
         is_rolling_upgrade = desired.replace
         # A resident app has persistent volumes.
-        if not is_rolling_upgrade or app.resident or has_explicit_strategy(app):
+        if not is_rolling_upgrade or app.resident:
             return None
-        if not self._instances.count_waiting(app.id):
+        waiting = self._instances.next_waiting(app.id)
+        if waiting is None or self._health.is_restartable(waiting):
             return None
 
         if timer := self._recheck_timers.get(app.id):
@@ -101,6 +102,10 @@ class GivingWay:
         if not all(map(self._health.ready, new)) or any(instance.goal is not Goal.RUNNING for instance in old):
             return None
 
+        broken = list(filter(self._health.is_broken, old))[:_MAX_CANDIDATES]
+        if has_explicit_strategy(app) and not broken:
+            return None
+
         room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
         # If a new instance already fits, nothing must stop. An offer that was declined earlier may fit by now, because
         # an old instance has stopped since then. Queue the app again, to get new offers.
@@ -108,7 +113,7 @@ class GivingWay:
             self._launcher.enqueue(app)
             return None
 
-        candidates = self._select_dispensable(desired, old, len(new))
+        candidates = broken or self._select_dispensable(desired, old, len(new))
         # Give way only if the whole upgrade can succeed, that is, if all missing instances fit once the old instances
         # are gone. Then choose a candidate whose stop makes room for one new instance.
         missing_count = desired.count - len(new)

@@ -1,6 +1,11 @@
 """Finds out from the running instances which version of an app is the last good one, and which ports it uses.
 
-This does not depend on how a version was deployed, so it also rebuilds a record that is missing.
+- A version is good once it works and has replaced the previous good one.
+- To work, a new version must open the ports that the last good one used, unless its definition has dropped them.
+- A version that has been good needs only the ports that it used itself.
+- So does a version without an open release, once it has passed its checks, or has run alone for its start-up time.
+
+These rules also rebuild a record that is missing.
 """
 
 from __future__ import annotations
@@ -10,27 +15,28 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from itertools import product
+from functools import partial
+from itertools import chain, filterfalse, product
 
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.availability import Assessor
 from mesosctl.runtime.marathon.core.port_checks import (
-    LISTEN_SECONDS,
     SINGLE_PROBE_SECONDS,
     PortChecks,
     can_probe,
     list_port_identities,
 )
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
-from mesosctl.runtime.marathon.core.structs import Instance, KnownVersion, has_checks
+from mesosctl.runtime.marathon.core.structs import Instance, Release, has_checks
 from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import PortState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS
 
 _SAMPLE_SIZE = 10
+_MAX_EARLIER_GOOD = 10
 _SAME_START_SECONDS = 3.0
 _INHERITED_KILL_SECONDS = 30.0
 """For this long, a closed port may belong to a task that the previous leader was killing, and not to a standby."""
@@ -56,68 +62,49 @@ class GoodVersions:
     records: ReleaseRecords
     assessor: Assessor
     ports: PortChecks
-    _unsurveyed: set[str] = field(default_factory=set)
-    """The apps whose good version has ports with an outstanding probe."""
+    _promoted_at: dict[str, float] = field(default_factory=dict)
+    """When each app got a good version whose ports are still being surveyed."""
 
     def learn(self, app_id: str, app: RunSpec | None, instances: Sequence[Instance]) -> float:
         """Update the record of an app that has no release. Return the seconds until the next call, or infinity."""
-        samples, good = draw_samples(instances), self.records.get(app_id).last_good
-        if app is None or not samples:
-            self.assessor.forget(app_id)
-            self._unsurveyed.discard(app_id)
-            return math.inf
-
-        if not (good and good.configuration in samples):
-            sampled = [instance for sample in samples.values() for instance in sample]
-            self.assessor.observe(app, sampled, probes_ports=not has_checks(app))
-            self.promote(app, samples)
-            good = self.records.get(app_id).last_good
-            if not (good and good.configuration in samples):
-                return self.assessor.compute_seconds_until_stable(app_id, STABLE_SECONDS)
-            self._unsurveyed.add(app_id)
+        samples = draw_samples(instances)
+        if app and samples and not self._find_good_sample(app_id, samples):
+            inherits_ports = not (has_checks(app) or self.has_started_alone(app, instances))
+            self.assessor.observe(app, list(chain(*samples.values())), probes_ports=inherits_ports)
+            self.promote(app, samples, inherits_ports=inherits_ports)
+            if not self._find_good_sample(app_id, samples):
+                return min(self.assessor.compute_seconds_until_stable(app_id, STABLE_SECONDS), SINGLE_PROBE_SECONDS)
         self.assessor.forget(app_id)
 
         # Many apps never use their port, so the probes end once the version has had its time to start.
-        oldest = samples[good.configuration][0]
-        is_starting = self.clock.now() - oldest.since < LISTEN_SECONDS + PATIENCE
-        needs_survey = is_starting or app_id in self._unsurveyed
-        self._unsurveyed.discard(app_id)
-        if not needs_survey or len(good.ports) == len(list_port_identities(oldest.app)):
-            return math.inf
+        sample = self._find_good_sample(app_id, samples)
+        is_fresh = self.clock.monotonic() < self._promoted_at.get(app_id, -math.inf) + SINGLE_PROBE_SECONDS
+        if app and sample and (is_fresh or self.assessor.compute_start_time_left(sample[0]) > -PATIENCE):
+            self.survey_ports(app, samples)
+            return SINGLE_PROBE_SECONDS
+        self._promoted_at.pop(app_id, None)
+        return math.inf
 
-        for instance, index in self.survey_ports(app, samples):
-            if self.ports.query_state(instance, index, repeats=False) is PortState.PENDING:
-                # The probe's result leads to the next call.
-                self._unsurveyed.add(app_id)
-                return math.inf
-        return SINGLE_PROBE_SECONDS
+    def has_started_alone(self, app: RunSpec, instances: Sequence[Instance]) -> bool:
+        """Return whether only the app's present version runs, and an instance has lasted for its start-up time."""
+        running = [instance for instance in instances if instance.is_running]
+        is_alone = all(config_version(instance.app) == config_version(app) for instance in running)
+        return is_alone and any(map(self._has_had_start_time, running))
 
-    def promote(self, app: RunSpec, samples: Samples) -> None:
+    def promote(self, app: RunSpec, samples: Samples, *, inherits_ports: bool = True) -> None:
         """Record a version as good if it works and has replaced the previous good one."""
         record = self.records.get(app.id)
-        release, good = record.open_release, record.last_good
-        if good and good.configuration in samples:
+        release = record.open_release
+        proven = (sample[0].app for sample in samples.values() if self._is_proven(sample, release, inherits_ports))
+        if self._find_good_sample(app.id, samples) or not (spec := next(proven, None)):
             return
 
-        for configuration, sample in samples.items():
-            spec = sample[0].app
-            is_released = release is not None and release.configuration == configuration
-            if release and release.state == ReleaseState.ROLLING_BACK and not is_released:
-                continue
-
-            seconds = STABLE_SECONDS
-            if release:
-                seconds = release.policy.stable_seconds if is_released else max(seconds, release.earlier_stable_seconds)
-            # Outside a release, an app's own checks decide, even if it has stopped using a port.
-            ports_from = None if has_checks(app) and not release else record.baseline
-            if not self._is_proven(sample, seconds, ports_from):
-                continue
-
-            good = self.records.keep_version(spec, ports_from)
-            if release and not is_released and release.target_instances and configuration < release.configuration:
-                record = replace(record, release=replace(release, target=good))
-            self.records.store(app.id, replace(record, last_good=good))
-            return
+        good = self.records.keep_version(spec, inherits_ports=inherits_ports)
+        if release and release.target_instances and good.configuration < release.configuration:
+            record = replace(record, release=replace(release, target=good))
+        earlier = tuple(filter(None, (record.last_good, *record.earlier_good)))[:_MAX_EARLIER_GOOD]
+        self.records.store(app.id, replace(record, last_good=good, earlier_good=earlier))
+        self._promoted_at[app.id] = self.clock.monotonic()
 
     def survey_ports(self, app: RunSpec, samples: Samples) -> list[tuple[Instance, int]]:
         """Record on which ports the app's baseline listens. Return the instances and ports that have not answered."""
@@ -127,42 +114,43 @@ class GoodVersions:
         if known is None:
             return []
 
-        sample = [one for one in samples.get(known.configuration, ()) if not record.is_added_by_move(one)]
-        # An instance that keeps crashing or is being killed may have a closed port without being a standby.
-        steady = {one.id for one in sample if not (self.assessor.is_crashing(one) or self.assessor.is_leaving(one))}
-        is_complete = len(steady) >= min(_SAMPLE_SIZE, release.target_instances if release else app.instances)
-        ports, shared_ports = set(known.ports), set(known.shared_ports)
+        sample = list(filterfalse(record.is_added_by_move, samples.get(known.configuration, ())))
+        is_complete = sum(map(self._is_steady, sample)) >= min(
+            _SAMPLE_SIZE, release.target_instances if release else app.instances
+        )
+        used, shared = {*known.ports, *known.shared_ports}, set(known.shared_ports)
 
-        for index in range(len(list_port_identities(sample[0].app)) if sample else 0):
+        for port in list_port_identities(self.records.get_definition(app.id, known)):
             by_state = defaultdict(list)
-            for instance in sample:
-                if can_probe(instance, index):
-                    by_state[self.ports.query_state(instance, index, repeats=release is not None)].append(instance)
-            unanswered += [(instance, index) for instance in by_state[PortState.PENDING] + by_state[PortState.UNKNOWN]]
+            for instance in filter(partial(can_probe, index=port.index), sample):
+                by_state[self.ports.query_state(instance, port.index, repeats=release is not None)].append(instance)
+            unanswered += product(by_state[PortState.PENDING] + by_state[PortState.UNKNOWN], [port.index])
             if by_state[PortState.PENDING] or not by_state[PortState.OPEN]:
                 continue
 
-            closed = [instance for instance in by_state[PortState.CLOSED] if instance.id in steady]
-            has_standby = any(self.clock.now() - instance.since >= LISTEN_SECONDS for instance in closed)
-            if index in shared_ports:
-                # A port stays shared if only the standbys have been stopped.
-                has_standby = bool(closed) or not is_complete
-            elif index in ports:
-                has_standby &= self.assessor.get_seconds_connected() >= _INHERITED_KILL_SECONDS
-            else:
-                # An instance that was started clearly after those that listen may only need more time.
-                latest_start = max(instance.since for instance in by_state[PortState.OPEN]) + _SAME_START_SECONDS
-                has_standby |= any(instance.since <= latest_start for instance in closed)
-            (shared_ports if has_standby else ports).add(index)
-            (ports if has_standby else shared_ports).discard(index)
+            if self._has_standby(by_state[PortState.OPEN], by_state[PortState.CLOSED], is_known=port.index in used):
+                shared.add(port.index)
+            elif is_complete and not by_state[PortState.CLOSED]:
+                shared.discard(port.index)
+            used.add(port.index)
 
-        known = replace(known, ports=tuple(sorted(ports)), shared_ports=tuple(sorted(shared_ports)))
+        known = replace(known, ports=tuple(sorted(used - shared)), shared_ports=tuple(sorted(shared)))
         if release and release.target:
             record = replace(record, release=replace(release, target=known))
         if record.last_good and record.last_good.configuration == known.configuration:
             record = replace(record, last_good=known)
         self.records.store(app.id, record)
         return unanswered
+
+    def _has_standby(self, listening: Sequence[Instance], closed: Sequence[Instance], *, is_known: bool) -> bool:
+        """Return whether an instance leaves a port to the others. `is_known` says that it was seen open before."""
+        closed = list(filter(self._is_steady, closed))
+        is_overdue = any(map(self._has_had_start_time, closed))
+        if is_known:
+            return is_overdue and self.assessor.get_seconds_connected() >= _INHERITED_KILL_SECONDS
+        # An instance that was started clearly after those that listen may only need more time.
+        latest_start = max(instance.since for instance in listening) + _SAME_START_SECONDS
+        return is_overdue or any(instance.since <= latest_start for instance in closed)
 
     def _correct_guessed_target(self, app: RunSpec, samples: Samples) -> list[tuple[Instance, int]]:
         """Make the oldest version that listens the target of a release. Return the ports that have not answered.
@@ -171,30 +159,55 @@ class GoodVersions:
         """
         record = self.records.get(app.id)
         release, guess = record.open_release, record.baseline
-        if record.last_good or not guess or guess.ports or guess.shared_ports:
+        if record.last_good or not (release and guess) or guess.ports + guess.shared_ports:
             return []
-        if release is None or release.state == ReleaseState.ROLLING_BACK:
+        if release.state == ReleaseState.ROLLING_BACK:
             return []
 
         for configuration, sample in samples.items():
-            if configuration == release.configuration and configuration != guess.configuration:
+            if configuration == release.configuration != guess.configuration:
                 continue
             ports = product(sample, range(len(list_port_identities(sample[0].app))))
             by_state = {self.ports.query_state(*port): port for port in ports}
             if PortState.OPEN in by_state:
                 if configuration > guess.configuration:
-                    self.records.change_release(app.id, target=self.records.keep_version(sample[0].app, None))
+                    target = self.records.keep_version(sample[0].app, inherits_ports=False)
+                    self.records.change_release(app.id, target=target)
                 break
             if PortState.PENDING in by_state:
                 return [by_state[PortState.PENDING]]
         return []
 
-    def _is_proven(self, sample: Sequence[Instance], seconds: float, ports_from: KnownVersion | None) -> bool:
-        """Return whether all these instances work, one of them for `seconds`, and one listens on each shared port."""
+    def _is_proven(self, sample: Sequence[Instance], release: Release | None, inherits_ports: bool) -> bool:
+        """Return whether all these instances work, one has passed its trial, and one listens on each shared port."""
+        spec = sample[0].app
         if None in map(self.assessor.measure_working_time, sample):
             return False
-        for index in self.records.list_ports(sample[0].app, ports_from, shared=True):
+        for index in self.records.list_required_ports(spec, shared=True) if inherits_ports else ():
             states = {self.ports.query_state(instance, index) for instance in sample}
             if states <= {PortState.CLOSED, PortState.PENDING}:
                 return False
+        seconds = _compute_trial_seconds(release, config_version(spec))
         return any(self.assessor.is_stable(instance, seconds) for instance in sample)
+
+    def _find_good_sample(self, app_id: str, samples: Samples) -> list[Instance]:
+        good = self.records.get(app_id).last_good
+        return samples.get(good.configuration, []) if good else []
+
+    def _has_had_start_time(self, instance: Instance) -> bool:
+        return self.assessor.compute_start_time_left(instance) <= 0
+
+    def _is_steady(self, instance: Instance) -> bool:
+        """Return False for an instance that keeps crashing or is being killed, whose closed port means nothing."""
+        return not (self.assessor.is_crashing(instance) or self.assessor.is_leaving(instance))
+
+
+def _compute_trial_seconds(release: Release | None, configuration: str) -> float:
+    """Return how long a version must work to be good. One that is being rolled back never is."""
+    if release is None:
+        return STABLE_SECONDS
+    if release.configuration == configuration:
+        return release.policy.stable_seconds
+    return (
+        math.inf if release.state == ReleaseState.ROLLING_BACK else max(STABLE_SECONDS, release.earlier_stable_seconds)
+    )

@@ -26,6 +26,15 @@ def make_container_kill_policy(
     return _to_policy(volume_grace_period if own is None and pod.resident else own)
 
 
+def compute_stop_seconds(spec: RunSpec, options: Options) -> float:
+    """Return the longest grace period that the definition or the cluster sets for the tasks, or 0."""
+    if isinstance(spec, App):
+        policies = [make_kill_policy(spec, options)]
+    else:
+        policies = [make_container_kill_policy(spec, one, options.volume_grace_period) for one in spec.containers]
+    return max(policy.grace_period.nanoseconds / 1e9 if policy and policy.grace_period else 0.0 for policy in policies)
+
+
 def has_own_grace_period(spec: RunSpec) -> bool:
     """Return whether an app, or any container of a pod, sets a grace period."""
     if isinstance(spec, App):

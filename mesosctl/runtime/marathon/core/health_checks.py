@@ -35,6 +35,7 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
+from mesosctl.runtime.marathon.core.declared_times import compute_recovery_seconds
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -105,6 +106,9 @@ class HealthChecks:
         self._changed = changed
         self._watched: dict[str, _Watch] = {}
         """The state of each task's checks, by task id."""
+        self._once_healthy: set[str] = set()
+        self._failing_since: dict[str, float] = {}
+        """When each unhealthy task began to fail, on the monotonic clock."""
 
     def results(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """Return the latest result of each of the instance's checks, with None for a check that has no result yet."""
@@ -126,6 +130,29 @@ class HealthChecks:
         if any(result is not None and not result.alive for result in results):
             return False
         return True if results and None not in results else None
+
+    def has_been_healthy(self, instance: Instance) -> bool:
+        return instance.task_id in self._once_healthy
+
+    def assume_earlier_health(self, instance: Instance) -> None:
+        """Give a task the benefit of the doubt, because the previous leader's results are lost."""
+        self._once_healthy.add(instance.task_id)
+
+    def measure_failing_time(self, instance: Instance) -> float:
+        """Return for how many seconds the instance has been unhealthy without a break."""
+        now = self._clock.monotonic()
+        return now - self._failing_since.get(instance.task_id, now)
+
+    def has_failures_left(self, instance: Instance) -> bool:
+        return self.measure_failing_time(instance) < compute_recovery_seconds(instance.app)
+
+    def _note_health(self, instance: Instance) -> None:
+        healthy = self.healthy(instance)
+        if healthy:
+            self._once_healthy.add(instance.task_id)
+            self._failing_since.pop(instance.task_id, None)
+        elif healthy is False:
+            self._failing_since.setdefault(instance.task_id, self._clock.monotonic())
 
     def may_serve(self, instance: Instance, *, is_inherited: bool) -> bool:
         """Return whether the instance is probably still working, although Marathon may be unable to reach it.
@@ -203,9 +230,13 @@ class HealthChecks:
         if watch and number is not None and status.healthy is not None:
             # The agent applies the grace period and the limit of failures, so neither is applied again here.
             self._record_result(instance, watch, number, status.healthy, status.message or "")
+        elif isinstance(instance.app, Pod):
+            self._note_health(instance)
 
     def forget(self, task_id: str) -> None:
         """Stop the checks of a task that has ended, and drop their results."""
+        self._once_healthy.discard(task_id)
+        self._failing_since.pop(task_id, None)
         if watch := self._watched.pop(task_id, None):
             for timer in watch.timers.values():
                 timer.cancel()
@@ -343,6 +374,7 @@ class HealthChecks:
             )
         is_first_result = watch.results[number] is None
         watch.results[number] = new_result
+        self._note_health(instance)
 
         if is_first_result or was_alive != alive:
             self._publish(events.health_status_changed(instance, alive))

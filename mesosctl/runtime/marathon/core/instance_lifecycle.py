@@ -174,6 +174,7 @@ class InstanceLifecycle:
             self.kill(instance)
         elif instance.condition is Condition.RUNNING:
             self._health.watch(instance)
+            self._health.assume_earlier_health(instance)
             # Restore the result of the health check that the agent runs. That result is stored only as part of the
             # task's last status. Waiting for the master to repeat the status would not help, because `handle_status`
             # ignores repetitions.

@@ -58,6 +58,8 @@ class Instances:
 
         self._waiting: dict[str, dict[str, None]] = {}
         """The ids of the instances to launch, by app id. The inner dict serves as an ordered set."""
+        self._waiting_by_configuration: dict[str, dict[str, dict[str, None]]] = {}
+        """The same ids, by app id and then by configuration."""
         self._id_by_next_task: dict[str, str] = {}
         """The ids of the instances without a task, by the id that their next task will have."""
 
@@ -142,11 +144,11 @@ class Instances:
     def next_waiting(self, app_id: str, reserved: Iterable[str] = ()) -> Instance | None:
         """Return the app's instance that should be launched next, or None if no instance is waiting.
 
-        Normally the result is the first instance in the queue. For an app with volumes, `reserved` has the ids of the
+        Normally the result is the first of `list_queue_heads`. For an app with volumes, `reserved` has the ids of the
         reservations in the master's current resource offer. An instance that owns one of those reservations is
         preferred. Next comes an instance that has no reservation yet.
         """
-        first = next((self._all[id] for id in self._waiting.get(app_id, ())), None)
+        first = next(iter(self.list_queue_heads(app_id)), None)
         if first is None or not first.app.resident:
             return first
 
@@ -155,6 +157,11 @@ class Instances:
             if (instance_id := self._id_by_reservation.get(reservation_id, "")) in waiting:
                 return self._all[instance_id]
         return next((self._all[id] for id in waiting if not self._all[id].reservation), first)
+
+    def list_queue_heads(self, app_id: str) -> list[Instance]:
+        """Return the first waiting instance of each of the app's configurations, the newest configuration first."""
+        queues = self._waiting_by_configuration.get(app_id, {})
+        return [self._all[next(iter(queues[configuration]))] for configuration in sorted(queues, reverse=True)]
 
     def count_waiting(self, app_id: str) -> int:
         return len(self._waiting.get(app_id, ()))
@@ -230,6 +237,8 @@ class Instances:
         self._id_by_next_task[instance.task_id] = instance.id
         if instance.condition is Condition.SCHEDULED and instance.goal is Goal.RUNNING and not instance.hold:
             self._waiting.setdefault(instance.app_id, {})[instance.id] = None
+            queues = self._waiting_by_configuration.setdefault(instance.app_id, {})
+            queues.setdefault(config_version(instance.app), {})[instance.id] = None
 
     def remove(
         self, instance: Instance, condition: Condition = Condition.KILLED, then: Callable[[], None] = lambda: None
@@ -237,7 +246,7 @@ class Instances:
         """Remove an instance, and call `then` once that is stored. The event about the removal reports `condition`."""
         self._drop_from_indexes(instance.id)
         if self._all.pop(instance.id, None):
-            _drop_from_app_index(self._by_app, instance)
+            _drop_from_index(self._by_app, instance.app_id, instance.id)
             self._changed_at[instance.app_id] = self._clock.monotonic()
             if instance.app_id not in self._by_app:
                 del self._changed_at[instance.app_id]
@@ -275,7 +284,11 @@ class Instances:
             for task in old.tasks:
                 self._id_by_task.pop(task.id, None)
                 self._launched.pop(task.id, None)
-            _drop_from_app_index(self._waiting, old)
+            _drop_from_index(self._waiting, old.app_id, old.id)
+            queues = self._waiting_by_configuration.get(old.app_id, {})
+            _drop_from_index(queues, config_version(old.app), old.id)
+            if not queues:
+                self._waiting_by_configuration.pop(old.app_id, None)
             self._count_placement(old, change=-1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
@@ -285,9 +298,9 @@ class Instances:
             placement.count(instance, configuration, change)
 
 
-def _drop_from_app_index(index: dict[str, dict[str, T]], instance: Instance) -> None:
-    """Remove the instance from an index by app id and instance id. Also remove the app's entry if it is now empty."""
-    if instance.app_id in index:
-        index[instance.app_id].pop(instance.id, None)
-        if not index[instance.app_id]:
-            del index[instance.app_id]
+def _drop_from_index(index: dict[str, dict[str, T]], key: str, instance_id: str) -> None:
+    """Remove an instance from the entry `key` of an index, and remove that entry if it is now empty."""
+    if key in index:
+        index[key].pop(instance_id, None)
+        if not index[key]:
+            del index[key]

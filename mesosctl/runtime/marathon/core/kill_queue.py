@@ -9,7 +9,7 @@ from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.departures import Departures
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
-from mesosctl.runtime.marathon.core.grace_periods import make_kill_policy
+from mesosctl.runtime.marathon.core.grace_periods import compute_stop_seconds, make_kill_policy
 from mesosctl.runtime.marathon.core.structs import (
     Instance,
 )
@@ -56,6 +56,7 @@ class KillQueue:
         The keys are task ids, as in `_waiting`. So a pod's instance appears once for each of its tasks.
         """
         self._repeated: set[str] = set()
+        self._first_sent_at: dict[str, float] = {}
         self._leaving = departures
 
     def kill(self, instance: Instance, *, is_unhealthy: bool = False) -> None:
@@ -80,10 +81,17 @@ class KillQueue:
         """Return whether a kill of this task is in any stage."""
         return task_id in self._waiting or task_id in self._sent or task_id in self._leaving
 
+    def is_within_grace_period(self, instance: Instance) -> bool:
+        """Return whether a task of the instance has been told to stop, and still has time to do so."""
+        sent_at = [self._first_sent_at[task.id] for task in instance.tasks if task.id in self._first_sent_at]
+        allowed = (compute_stop_seconds(spec, self._options) for spec in (instance.app, self._definition(instance)))
+        return bool(sent_at) and self._clock.monotonic() < max(sent_at) + max(allowed)
+
     def on_task_ended(self, task_id: str) -> None:
         """Cancel the kill of a task that has ended or was given up, which makes room for the next kill."""
         self._waiting.discard(task_id)
         self._repeated.discard(task_id)
+        self._first_sent_at.pop(task_id, None)
         self._leaving.cancel(task_id)
         if sent := self._sent.pop(task_id, None):
             _, repeat_timer = sent
@@ -108,6 +116,7 @@ class KillQueue:
     def _send(self, task_id: str, instance: Instance) -> None:
         timer = self._clock.after(self._options.kill_retry, lambda: self._repeat(task_id, instance))
         self._sent[task_id] = (instance, timer)
+        self._first_sent_at.setdefault(task_id, self._clock.monotonic())
         agent = instance.agent.id if instance.agent else None
         self._effects.kill(task_id, agent, self._choose_kill_policy(instance))
 

@@ -27,6 +27,8 @@ _CONDITIONS_BY_KILL_ORDER = (
 )
 """The conditions (states) of instances that are not running, in the order in which such instances are killed."""
 _AVAILABILITY_BY_KILL_ORDER = tuple(Availability)
+_RECOVERING_RANK = _AVAILABILITY_BY_KILL_ORDER.index(Availability.STARTING) + 0.5
+"""An instance with a few failed health checks is worth more than one that has never worked."""
 Assess = Callable[[Instance], Assessment]
 
 
@@ -53,7 +55,7 @@ def select(
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
     group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
 
-    def rank(instance: Instance) -> tuple[bool, int, int, bool, bool, bool, list[int]]:
+    def rank(instance: Instance) -> tuple[bool, int, float, bool, bool, bool, list[int]]:
         # The lowest rank is killed first, so the sizes of the instance's groups are negated.
         negated_group_sizes = [
             -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
@@ -63,7 +65,7 @@ def select(
         return (
             instance.id not in preferred,
             _rank_condition(instance),
-            _AVAILABILITY_BY_KILL_ORDER.index(assessment.state),
+            _RECOVERING_RANK if assessment.may_recover else _AVAILABILITY_BY_KILL_ORDER.index(assessment.state),
             assessment.waits_for is not WaitsFor.STABLE,
             assessment.is_protected,
             is_current_configuration,

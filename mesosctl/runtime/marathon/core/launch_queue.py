@@ -2,7 +2,7 @@
 
 `Launcher` tries the waiting apps on each offer in rotation, and launches one instance at a time. If several offers
 arrive together, it rotates among the offers too, so that instances spread over the agents. Jobs get the resources that
-the apps leave.
+the apps leave. Only room that an upgrade has given up is not shared in this way; see `room_claims.py`.
 
 The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled. So a
 newly elected Marathon leader has the queue as soon as it has loaded the instances. Held instances are not in the queue.
@@ -32,6 +32,7 @@ import uuid
 from collections import deque
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import product
 from random import Random
 from typing import NamedTuple
 
@@ -61,6 +62,7 @@ from mesosctl.runtime.marathon.core.pod_info import make_executor_info, make_tas
 from mesosctl.runtime.marathon.core.resident_containers import assign_hostname, has_lasting_hostname, hostname_at_launch
 from mesosctl.runtime.marathon.core.resizing import Resizer
 from mesosctl.runtime.marathon.core.revives import Revives
+from mesosctl.runtime.marathon.core.room_claims import CLAIM_SECONDS, RoomClaims
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
 from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, check_launch_size
 from mesosctl.runtime.marathon.core.spreading import Spreading
@@ -197,6 +199,7 @@ class Launcher:
         """Finds the definitions that are defective, or are larger than the usual limits."""
         self._backoff = LaunchDelays(clock, instances)
         self._attempts = LaunchAttempts()
+        self.claims = RoomClaims(clock)
         self._rotation = 0
         """A counter that rotates which of the waiting apps sees the next offer first."""
 
@@ -280,7 +283,8 @@ class Launcher:
         self._revives.reset()
         # Requests for offers were dropped while there was no connection, so everything that waits asks again.
         for app_id in self._instances.list_waiting_app_ids():
-            self.enqueue(self._get_waiting_definition(app_id))
+            for instance in self._instances.list_queue_heads(app_id):
+                self.enqueue(self._definition(instance))
         if self._seeks_reservations():
             self._want_offers()
         self.jobs.on_connected()
@@ -387,8 +391,9 @@ class Launcher:
 
     def _list_backoff_ends(self) -> list[float]:
         return [
-            self._backoff.until(self._get_waiting_definition(app_id))
+            self._backoff.until(self._definition(instance))
             for app_id in self._instances.list_waiting_app_ids()
+            for instance in self._instances.list_queue_heads(app_id)
         ]
 
     # Offers.
@@ -412,6 +417,9 @@ class Launcher:
         uses = [self._prepare_offer(offer) for offer in offers]
         batch = _Batch(uses, OfferChoice([use.remaining.agent.id for use in uses]))
         launches_left = max(_LAUNCHES_PER_BATCH, _LAUNCHES_PER_BATCHED_OFFER * len(uses))
+
+        for app_id, count in self.list_contested_claims():
+            yield from self._honour_claim(app_id, min(count, launches_left), batch)
 
         # Each round gives each offer one turn to launch something, which spreads the instances over the agents.
         has_progressed = True
@@ -457,6 +465,38 @@ class Launcher:
             # `_accept` sends its call only once the instances are stored. Writes finish in order, so this empty write
             # makes the callback run after all offers have been accepted.
             self._effects.persist((), on_offers_answered)
+
+    def list_contested_claims(self) -> list[tuple[str, int]]:
+        """Return the entries of `RoomClaims.count_by_app` for whose room another app or a job is waiting."""
+        claims = self.claims.count_by_app()
+        waiting = self._instances.list_waiting_app_ids() if claims else []
+        return [(id, count) for id, count in claims.items() if waiting not in ([], [id]) or self.jobs.wants_offers]
+
+    def _honour_claim(self, app_id: str, count: int, batch: _Batch) -> Iterator[None]:
+        """Launch up to `count` instances of the app. During its backoff, take their room out of the offers instead."""
+        count = min(count, self._instances.count_waiting(app_id))
+        for is_first_round, use in product((True, False), batch.uses if count else ()):
+            use.is_first_round = is_first_round
+            while count and self._takes_more_instances(use) and self._launch_app(use, batch, app_id):
+                count -= 1
+                yield
+            use.is_first_round = True
+
+        for use in batch.uses if count else ():
+            with self.faults.contain_errors(app_id, "keep its room"):
+                while count and self._withhold_room(use, app_id):
+                    count -= 1
+
+    def _withhold_room(self, use: _OfferUse, app_id: str) -> bool:
+        """Take the resources for one instance that waits for its backoff out of the offer. Return whether it fits."""
+        for app in filter(self.delay, map(self._definition, self._instances.list_queue_heads(app_id))):
+            match = self.matcher.match(app, use.remaining, self._instances.placement(app), self._clock.now())
+            if isinstance(match, Match):
+                use.remaining = use.remaining._replace(pool=match.left)
+                # The others need this offer again if the claim ends unused.
+                self._clock.after(min(self.delay(app), CLAIM_SECONDS), self._want_offers)
+                return True
+        return False
 
     def _suppress_if_idle(self) -> None:
         """Tell the master to send no more offers, unless reservations or jobs need them.
@@ -591,23 +631,30 @@ class Launcher:
 
         for _ in range(len(use.turns)):
             app_id = use.turns.popleft()
-            # Prefer an instance whose reservation is in this offer. Otherwise it could wait forever behind an instance
-            # whose agent is down.
-            instance = self._instances.next_waiting(app_id, use.remaining.reserved)
-            if instance is None:
-                continue
+            if self._launch_app(use, batch, app_id):
+                use.turns.append(app_id)
+                return True
+            yield
+        return False
+
+    def _launch_app(self, use: _OfferUse, batch: _Batch, app_id: str) -> bool:
+        """Launch one of the app's waiting instances if possible, and return whether that happened."""
+        # Prefer an instance whose reservation is in this offer. Otherwise it could wait forever behind an instance
+        # whose agent is down.
+        first = self._instances.next_waiting(app_id, use.remaining.reserved)
+        if first is None or self.faults.is_paused(app_id):
+            return False
+
+        # An old instance that a release restarts comes second, but must not wait behind one that cannot be launched.
+        older = self._instances.list_queue_heads(app_id)[1:]
+        for instance in (first, *(one for one in older if self._definition(one) is not self._definition(first))):
             app = self._definition(instance)
             # An offer that was requested for another app must not let a crashing app restart before its backoff ends.
-            if self._backoff.until(app) > self._clock.monotonic():
+            if self.delay(app) or self._reviews.review(app).defect:
                 continue
-            if self._reviews.review(app).defect or self.faults.is_paused(app_id):
-                continue
-
             with self.faults.contain_errors(app_id, "launch it"):
                 if self._launch_on_emptier_agent(use, batch, instance, app) or self._launch(use, instance, app):
-                    use.turns.append(app_id)
                     return True
-            yield
         return False
 
     def _takes_more_instances(self, use: _OfferUse) -> bool:
@@ -663,7 +710,7 @@ class Launcher:
         if not isinstance(match, Match):
             # Record the offer only if nothing has been launched on it. The leftovers of other launches would make the
             # agent look too small in the app's diagnosis.
-            if not use.launched:
+            if not use.launched and app is self._get_waiting_definition(app.id):
                 attempt.record_unused_offer(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
                 # The offer may fit in a later round, once other groups have got more instances.

@@ -130,7 +130,7 @@ class PlannedUpdate(NamedTuple):
     rolled_back: Collection[str]
     """The ids of the apps that this update rolls back to an earlier definition."""
     image_sources: Mapping[str, str] = {}
-    """For each app that must run the image of an earlier configuration again, the version of that configuration."""
+    """The earlier configuration to which a client returns each app. Its image and its ports apply again."""
 
 
 class Marathon:
@@ -179,7 +179,7 @@ class Marathon:
             clock, effects, self._instances, self._reachability, self._on_unhealthy, self._queue.add
         )
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
-        self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
+        self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names, self._passes_checks)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.images = ImagePins(options, self.history, self._instances)
         self._launcher.add_image_request = self.images.add_request
@@ -195,6 +195,7 @@ class Marathon:
             find_spec=lambda app_id: self._specs.get(app_id),
             may_serve=self._may_serve,
             is_leaving=self.is_leaving,
+            is_stopping_in_time=lambda instance: self._lifecycle.kills.is_within_grace_period(instance),
             is_inherited=self._is_inherited,
             get_seconds_connected=lambda: self._seconds_connected,
         )
@@ -220,7 +221,7 @@ class Marathon:
             self._may_serve,
         )
 
-        self._lifecycle = InstanceLifecycle(
+        self._lifecycle: InstanceLifecycle = InstanceLifecycle(
             options,
             clock,
             effects,
@@ -254,6 +255,8 @@ class Marathon:
             ready=self._assessor.is_available,
             serves=lambda instance: self.upstream_state(instance) == "ready",
             may_serve=self._may_serve,
+            is_restartable=lambda instance: self.release_records.get(instance.app_id).is_restartable(instance),
+            is_broken=self._assessor.is_broken,
         )
         self._giving_way = GivingWay(clock, self._instances, self._launcher, self._health_view, self._reconcile_now)
         """Chooses an old instance to stop when a new instance has no room otherwise."""
@@ -288,7 +291,7 @@ class Marathon:
         self._replaced.load(filter(is_record, snapshot.instances))
         self.jobs.start(snapshot.jobs)
         self.departures.take_over(snapshot)
-        self.release_records.load(snapshot, self._specs, self._clock.now())
+        self.release_records.load(snapshot, self._specs, self._clock.now(), self._options)
 
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
@@ -379,6 +382,10 @@ class Marathon:
         )
         return not is_being_deployed or self._readiness.has_passed(instance)
 
+    def _passes_checks(self, instance: Instance) -> bool:
+        is_healthy = not instance.app.has_health_checks or bool(self.healthy(instance))
+        return is_healthy and self._readiness.has_passed(instance)
+
     def is_leaving(self, instance: Instance) -> bool:
         """Return whether the instance's task is being killed, or is about to be."""
         return instance.goal is not Goal.RUNNING or self._lifecycle.kills.pending(instance.task_id)
@@ -445,7 +452,11 @@ class Marathon:
         """Return the status of an app or a pod, together with the cause of that status."""
         # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
-        return self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
+        diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
+        if turn and diagnosis.deploying and (target := self.rollbacks.predict_cancellation(turn.deployment, app.id)):
+            progress = _replace(diagnosis.deploying, cancel_version=target.version, cancel_instances=target.instances)
+            return _replace(diagnosis, deploying=progress)
+        return diagnosis
 
     def list_availability(self, app: RunSpec) -> tuple[InstanceAvailability, ...]:
         return self._assessor.describe_instances(self.instances(app.id))
@@ -596,6 +607,9 @@ class Marathon:
             self._lifecycle.kill(instance)
         self._lost.review_offers(offers)
         self.agents.on_offers(offers)
+        if self._launcher.list_contested_claims():
+            # The offers may have the room of a task that has only just ended, whose successor is not queued yet.
+            self._queue.run()
         self._launcher.handle_offers(offers)
         self._queue.run_soon()
 
@@ -696,8 +710,11 @@ class Marathon:
         self.find_overridden(deployment, force=force)
         # A rollback can concern an app for which it has no step.
         app_ids = dict.fromkeys((*deployment.affected, *sorted(planned.rolled_back)))
+        overridden = self._deployments.find_locking_ids(app_ids)
         history = self._override_deployments(planned, app_ids, now, by)
-        self.release_records.on_update(deployment, app_ids, planned.rolled_back)
+        self.release_records.on_update(
+            deployment, app_ids, rolled_back=planned.rolled_back, overridden=overridden, sources=planned.image_sources
+        )
         deployment = self._inherit_check(deployment)
         changes = [DeploymentAdded(deployment) if isinstance(one, DeploymentAdded) else one for one in planned.changes]
 
@@ -815,6 +832,11 @@ class Marathon:
         instances = self._instances.list_by_app(app_id)
         awaits_probes = self._releases.prepare(app_id, instances)
         desired = self._deployments.desired_state(app_id)
+        if (desired and desired.replace) or self.release_records.get(app_id).open_release:
+            self._launcher.claims.note_upgrade(app_id, instances, desired.count_before if desired else 0)
+        else:
+            self._launcher.claims.forget(app_id)
+
         if desired is None:
             app = self._specs.get(app_id)
             if app is None and not instances:
@@ -911,7 +933,8 @@ class Marathon:
         """
         desired = self._deployments.desired_state(instance.app_id)
         if desired:
-            return desired.app
+            is_restarted = desired.replace and instance.task is None and self._health_view.is_restartable(instance)
+            return instance.app if is_restarted else desired.app
         return self._specs.get(instance.app_id, instance.app)
 
     def _on_unhealthy(self, instance: Instance, reason: str) -> None:

@@ -20,17 +20,17 @@ from itertools import islice
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock, Timer
+from mesosctl.runtime.marathon.core.declared_times import compute_start_seconds
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Instance, has_checks
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState, find_successor_port
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.names import describe_port, ports_of, vip_labels
 
-LISTEN_SECONDS = 60.0
-"""How long a task may take to open a port that has no health check."""
 SINGLE_PROBE_SECONDS = 10.0
 """How long the result of a probe that is not repeated stays valid."""
 _WARNING_SECONDS = 600.0
@@ -42,8 +42,8 @@ _INTEREST_SECONDS = 10.0
 """A port without a VIP is probed for this long after its state was last queried."""
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0
 _CLOSED_PORT_ADVICE = (
-    "the app must listen on all addresses, at $PORT0 or its containerPort. If it starts slowly, add a health check "
-    "of that port; if it no longer needs the port, remove it from the definition"
+    "the app must listen on all addresses, at $PORT0 or its containerPort. If it starts slowly, give it a health "
+    "check with enough gracePeriodSeconds; if it no longer needs the port, remove it from the definition"
 )
 _STANDBY_ADVICE = "If it can listen only after the old instance has stopped, set minimumHealthCapacity to 0"
 
@@ -54,6 +54,9 @@ class _PortTest:
 
     asked_at: float
     repeats: bool
+    follows_checks: bool
+    """Whether the task had passed its health and readiness checks when the probes began."""
+    next_probe: Timer | None = None
     state: PortState = PortState.PENDING
     task_age_at_last_refusal: float = 0.0
     """For how long the task had been running when the port last refused a connection."""
@@ -62,16 +65,23 @@ class _PortTest:
 class PortChecks:
     """Probes the ports of running tasks on demand.
 
-    VIPs exist only in a cluster that has service discovery.
+    VIPs exist only in a cluster that has service discovery. `passes_checks` tells whether an instance has passed its
+    health and readiness checks.
     """
 
     def __init__(
-        self, clock: Clock, effects: MarathonEffects, instances: Instances, has_service_discovery: Callable[[], bool]
+        self,
+        clock: Clock,
+        effects: MarathonEffects,
+        instances: Instances,
+        has_service_discovery: Callable[[], bool],
+        passes_checks: Callable[[Instance], bool],
     ) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
         self._has_service_discovery = has_service_discovery
+        self._passes_checks = passes_checks
         self._tests: dict[str, dict[tuple[str, int], _PortTest]] = {}
         """The probe results by app id, and then by task id and index of the port."""
         self._warnings: dict[str, AppWarning] = {}
@@ -103,12 +113,11 @@ class PortChecks:
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
         """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None.
 
-        This also starts probing these ports. In the resulting `Symptom`, `seconds` is how long the task has run, and
-        `start_seconds` is how long the task may take to open the port.
+        This also starts probing these ports.
         """
         vip_ports = [list_port_identities(spec)[index] for index in self._list_vip_ports(spec)]
         symptoms = [self._examine_port(spec, port, has_vip=True).symptom for port in vip_ports]
-        return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
+        return next((symptom for symptom in symptoms if symptom and symptom.seconds > LISTEN_SECONDS), None)
 
     def measure_time_to_listen(self, instance: Instance) -> float:
         """Return how long an instance took to open its expected ports, or infinity if such a port is not open yet.
@@ -140,19 +149,24 @@ class PortChecks:
         if test is None or instance is None:
             return
 
+        if test.next_probe:
+            test.next_probe.cancel()
+
         # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
         if result.refused or (result.hung_up and probe.number in _list_mapped_ports(instance.app)):
             test.state, test.task_age_at_last_refusal = PortState.CLOSED, self._seconds_running(instance)
         elif result.connected:
             test.state = PortState.OPEN
         # A port that has refused a connection is within reach, so a later timeout does not excuse it.
-        elif test.state is not PortState.CLOSED:
+        elif test.state is PortState.CLOSED:
+            test.task_age_at_last_refusal = self._seconds_running(instance)
+        else:
             test.state = PortState.UNKNOWN
 
         if test.repeats and test.state is not PortState.OPEN:
             # The pause is a twentieth of the task's age, so a port that stays closed is probed less and less often.
             pause = min(max(_SHORTEST_PAUSE, self._seconds_running(instance) / 20), _LONGEST_PAUSE)
-            self._clock.after(pause, lambda: self._try_again(probe, test))
+            test.next_probe = self._clock.after(pause, lambda: self._try_again(probe, test))
 
     def _try_again(self, probe: Probe, test: _PortTest) -> None:
         """Probe a port again if its task still exists, and the port has a VIP or was queried recently.
@@ -198,7 +212,12 @@ class PortChecks:
         Without `repeats`, a port that is not open gets only a single probe.
         """
         tests, now = self._tests.setdefault(instance.app_id, {}), self._clock.monotonic()
-        if test := tests.get((instance.task_id, index)):
+        test = tests.get((instance.task_id, index))
+        # A slow starter opens its ports about when it passes its checks, so an earlier refusal says nothing any more.
+        if test and test.state is PortState.CLOSED and not test.follows_checks and self._passes_checks(instance):
+            if test.next_probe:
+                test.next_probe.cancel()
+        elif test:
             if test.repeats or test.state in (PortState.OPEN, PortState.PENDING):
                 if repeats:
                     test.asked_at, test.repeats = now, True
@@ -210,7 +229,7 @@ class PortChecks:
         if not host_port or not instance.agent:
             return PortState.UNKNOWN
 
-        tests[instance.task_id, index] = _PortTest(now, repeats)
+        tests[instance.task_id, index] = _PortTest(now, repeats, follows_checks=self._passes_checks(instance))
         probe = Probe(
             purpose=Purpose.PORT,
             task_id=instance.task_id,
@@ -256,8 +275,9 @@ class PortChecks:
         return Symptom(
             kind=SymptomKind.NOT_SERVED,
             reason=f"{port}{', which has a VIP,' if has_vip else ''} refuses connections on {instance.agent.host}",
-            seconds=round(self._seconds_running(instance), 1),
-            start_seconds=LISTEN_SECONDS,
+            # The port may have opened since the last probe, so only a refusal after the deadline fails a release.
+            seconds=round(self._tests[instance.app_id][instance.task_id, index].task_age_at_last_refusal, 1),
+            start_seconds=compute_start_seconds(instance.app),
             task_id=instance.id if isinstance(instance.app, Pod) else instance.task_id,
             host=instance.agent.host,
             agent_id=instance.agent.id,

@@ -29,6 +29,8 @@ Invariants:
 - An upgrade kills a working old instance only if the minimum is still met afterwards. A new instance counts towards
   the minimum once it has passed its checks. So an upgrade stalls at the minimum if its new instances never pass. (If
   the agents have no room for the new instances, `giving_way.py` stops one more old instance.)
+- An old instance that the minimum needs keeps its `maxConsecutiveFailures`. During a release, it is also restarted if
+  it runs the last good version. Once it is broken, it stays only if it takes no place from a new instance.
 - While it is unknown which instances work, none that may be needed is killed.
 - An upgrade launches nothing beyond the maximum, and leaving instances count towards the maximum.
 """
@@ -113,6 +115,10 @@ class HealthView(NamedTuple):
     """Whether load balancers may send requests to the instance. Unlike `ready`, this starts no readiness check."""
     may_serve: Callable[[Instance], bool]
     """Whether the instance was serving requests when Marathon could last reach it."""
+    is_restartable: Callable[[Instance], bool] = lambda _: False
+    """See `ReleaseRecord.is_restartable`."""
+    is_broken: Callable[[Instance], bool] = lambda _: False
+    """See `Assessor.is_broken`."""
 
 
 def reconcile(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
@@ -265,10 +271,14 @@ def _advance_upgrade(
     candidates: list[Instance] = []
     kill: list[Instance] = []
     for instance in old:
-        state = view.assess(instance).state
-        # An old instance that is down is killed at once. Otherwise the instances of a broken version could use up the
-        # maximum, and the upgrade that repairs them could launch nothing.
-        if state is Availability.DOWN:
+        assessment = view.assess(instance)
+        state = assessment.state
+        is_between_tasks = assessment.waits_for is None and not instance.condition.unreachable
+        # An old instance that is down for good is killed at once. Otherwise the instances of a broken version could use
+        # up the maximum, and the upgrade that repairs them could launch nothing.
+        if state is Availability.DOWN and not (
+            assessment.may_recover or (is_between_tasks and view.is_restartable(instance))
+        ):
             kill.append(instance)
         # An instance that has not been probed may be the only one that works, or not work at all. So it is neither
         # killed nor counted.
@@ -276,7 +286,12 @@ def _advance_upgrade(
             candidates.append(instance)
 
     if len(candidates) > old_still_needed:
-        kill += select(desired.app, candidates, len(candidates) - old_still_needed, desired.kills, view.assess)
+        chosen = select(desired.app, candidates, len(candidates) - old_still_needed, desired.kills, view.assess)
+        kill += _spare_recovering(chosen, candidates, view.assess)
+    elif not (kill or leaving) and (excess := len(old) + desired.count - max_existing) > 0:
+        kill += [instance for instance in candidates if view.is_restartable(instance) and view.is_broken(instance)][
+            :excess
+        ]
     # If a new task would not fit into the instance's reservation yet, stopping the running task would only cause an
     # outage.
     if desired.lacks_room or desired.awaits_probes:
@@ -286,10 +301,19 @@ def _advance_upgrade(
         kill += _postpone_doubtful_kills(desired, surplus, new, view.assess)
 
     # Count the instances that use up the maximum. Tasks that are being killed count, because they still hold resources.
-    # Old instances that only wait in the launch queue hold no resources, and do not count.
-    existing_count = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
+    # Old instances that are only taken out of the launch queue hold no resources, and do not count.
+    dequeued_count = sum(i.condition is Condition.SCHEDULED and i.id in old_ids for i in kill)
+    existing_count = len(staying) - dequeued_count + len(leaving)
     launch = max(0, min(desired.count - len(new), max_existing - existing_count))
     return ReconcileResult(launch, tuple(kill), done=False)
+
+
+def _spare_recovering(chosen: Sequence[Instance], candidates: Sequence[Instance], assess: Assess) -> Sequence[Instance]:
+    """Return the chosen instances, except any that may recover and would be killed in favour of an unproven version."""
+    chosen_ids = {instance.id for instance in chosen}
+    if all(assess(one).is_protected for one in candidates if one.id not in chosen_ids):
+        return chosen
+    return [one for one in chosen if not (assess(one).is_protected and assess(one).may_recover)]
 
 
 def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:

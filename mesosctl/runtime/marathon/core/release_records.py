@@ -12,14 +12,18 @@ from collections.abc import Callable, Collection, Mapping
 
 from msgspec.structs import replace
 
+from mesosctl.runtime.marathon.core.declared_times import compute_start_seconds
+from mesosctl.runtime.marathon.core.grace_periods import compute_stop_seconds
 from mesosctl.runtime.marathon.core.history import Histories
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.port_checks import map_ports
 from mesosctl.runtime.marathon.core.structs import Deployment, KnownVersion, Move, Release, ReleaseRecord, Snapshot
-from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version
+from mesosctl.runtime.marathon.options import Options
+from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.group import find_spec
+from mesosctl.shared.marathon_model.own_labels import RESTARTED
 
 _OUTDATED_SECONDS = 3600.0
 """A new leader does not roll back a release that should have ended this long ago, such as one from a backup."""
@@ -53,28 +57,32 @@ class ReleaseRecords:
         assert record.release
         self.store(app_id, replace(record, release=replace(record.release, **changes)))
 
-    def keep_version(self, spec: RunSpec, ports_from: KnownVersion | None) -> KnownVersion:
-        """Keep a definition so that a record can refer to it. It inherits the required ports of `ports_from`."""
+    def keep_version(self, spec: RunSpec, *, inherits_ports: bool) -> KnownVersion:
+        """Keep a definition so that a record can refer to it. It may begin with its required ports."""
         self._definitions.setdefault(spec.id, {})[spec.version] = spec
         known = KnownVersion(spec.version, config_version(spec))
-        if ports_from is None:
+        if not inherits_ports:
             return known
         return replace(
-            known,
-            ports=self.list_ports(spec, ports_from),
-            shared_ports=self.list_ports(spec, ports_from, shared=True),
+            known, ports=self.list_required_ports(spec), shared_ports=self.list_required_ports(spec, shared=True)
         )
 
-    def list_ports(self, spec: RunSpec, known: KnownVersion | None, *, shared: bool = False) -> tuple[int, ...]:
-        """Return the indexes that the `ports` or the `shared_ports` of a known version have in `spec`."""
-        if known is None:
-            return ()
-        return map_ports(known.shared_ports if shared else known.ports, self.get_definition(spec.id, known), spec)
+    def list_required_ports(self, spec: RunSpec, *, shared: bool = False) -> tuple[int, ...]:
+        """Return the indexes of the ports that each instance of a version must open or, if `shared`, at least one."""
+        record, configuration = self.get(spec.id), config_version(spec)
+        release, own = record.open_release, record.find_good_version(configuration)
+        if release and release.configuration == configuration:
+            own = own or release.restores
+        if own:
+            return own.shared_ports if shared else own.ports
+        if known := record.baseline:
+            return map_ports(known.shared_ports if shared else known.ports, self.get_definition(spec.id, known), spec)
+        return ()
 
-    def load(self, snapshot: Snapshot, specs: Mapping[str, RunSpec], now: float) -> None:
+    def load(self, snapshot: Snapshot, specs: Mapping[str, RunSpec], now: float, options: Options) -> None:
         """Drop the stored records that no longer fit, and rebuild the releases of deployments that lack one."""
         for definition in snapshot.kept_definitions:
-            self.keep_version(definition, ports_from=None)
+            self.keep_version(definition, inherits_ports=False)
 
         for app_id in snapshot.histories:
             record, spec = self.get(app_id), specs.get(app_id)
@@ -84,6 +92,10 @@ class ReleaseRecords:
                 self._set(app_id, ReleaseRecord())
             elif release and release.may_roll_back:
                 expected_seconds = release.policy.timeout_seconds + 2 * release.policy.stable_seconds
+                if release.policy.extends_timeout:
+                    expected_seconds += (spec.instances + 1) * (
+                        compute_start_seconds(spec) + compute_stop_seconds(spec, options)
+                    )
                 if now > parse_version(release.version) + expected_seconds + _OUTDATED_SECONDS:
                     self.change_release(app_id, policy=replace(release.policy, rolls_back=False))
 
@@ -108,7 +120,7 @@ class ReleaseRecords:
                 configuration=config_version(spec),
                 policy=StartupCheck(),
                 state=ReleaseState.STOPPED,
-                target=self.keep_version(oldest, ports_from=None),
+                target=self.keep_version(oldest, inherits_ports=False),
                 target_instances=spec.instances,
             )
             self._set(spec.id, ReleaseRecord(release=release))
@@ -116,8 +128,20 @@ class ReleaseRecords:
     def _list_running_definitions(self, app_id: str) -> list[RunSpec]:
         return [instance.app for instance in self._instances.list_by_app(app_id) if instance.is_running]
 
-    def on_update(self, deployment: Deployment, app_ids: Collection[str], rolled_back: Collection[str] = ()) -> None:
-        """Begin, continue or end the releases of these apps. The caller must store their histories."""
+    def on_update(
+        self,
+        deployment: Deployment,
+        app_ids: Collection[str],
+        *,
+        rolled_back: Collection[str] = (),
+        overridden: Collection[str] = (),
+        sources: Mapping[str, str] = {},
+    ) -> None:
+        """Begin, continue or end the releases of these apps. The caller must store their histories.
+
+        `overridden` has the ids of the deployments that this one replaces. `sources` has the earlier configuration of
+        each app whose request says that it returns to one.
+        """
         for app_id in app_ids:
             old, new = find_spec(deployment.original, app_id), find_spec(deployment.target, app_id)
             if type(old) is not type(new):
@@ -126,11 +150,17 @@ class ReleaseRecords:
             if new is None:
                 continue
 
+            if old and app_id not in rolled_back and is_same_definition(old, new):
+                self._set(app_id, self.close_kept_release(old))
+
             record, policy = self.get(app_id), deployment.startup_check
             if old and app_id in rolled_back:
                 record = self._begin_rollback(record, deployment, old, new)
+            elif old is None or config_version(old) != config_version(new):
+                restores = record.find_good_version(sources.get(app_id, ""))
+                record = replace(record, release=self._choose_after_change(record, deployment, old, new, restores))
             else:
-                record = replace(record, release=self._choose_release(record, deployment, old, new))
+                record = replace(record, release=self._choose_after_scaling(record, deployment, old, new, overridden))
                 if policy and policy.is_move:
                     since = record.move.since if record.move else parse_version(deployment.version)
                     record = replace(record, move=Move(since, config_version(new), new.instances))
@@ -141,23 +171,53 @@ class ReleaseRecords:
         if release := self.get(app_id).open_release:
             self.change_release(app_id, state=ReleaseState.STOPPED, policy=replace(release.policy, rolls_back=False))
 
-    def _choose_release(
-        self, record: ReleaseRecord, deployment: Deployment, old: RunSpec | None, new: RunSpec
+    def close_kept_release(self, spec: RunSpec) -> ReleaseRecord:
+        """Return the app's record, in which a stopped release has ended if it has no old instance left to protect.
+
+        From then on, its version is treated as if a plain request had deployed it.
+        """
+        record = self.get(spec.id)
+        release = record.open_release
+        if release and release.state == ReleaseState.STOPPED and self._runs_alone(spec):
+            return replace(record, release=replace(release, target=None, target_instances=0))
+        return record
+
+    def _runs_alone(self, spec: RunSpec) -> bool:
+        return all(config_version(other) == config_version(spec) for other in self._list_running_definitions(spec.id))
+
+    def _choose_after_change(
+        self,
+        record: ReleaseRecord,
+        deployment: Deployment,
+        old: RunSpec | None,
+        new: RunSpec,
+        restores: KnownVersion | None,
     ) -> Release | None:
-        """Return the app's release after a change other than a rollback."""
-        if old is not None and config_version(old) == config_version(new):
-            return self._choose_after_scaling(record, deployment, old, new)
-        policy = deployment.startup_check
-        return self._begin_release(record, deployment, policy, old, new) if policy else None
+        """Return the app's release after a change that replaces its instances."""
+        policy, earlier = deployment.startup_check, record.open_release
+        if policy is None:
+            return None
+        release = replace(self._begin_release(record, deployment, policy, old, new), restores=restores)
+        if not (old and release.target and is_same_definition(old, new)):
+            return release
+
+        # A restart must not end on another definition. If it has to protect one, it gets no rollback.
+        if is_same_definition(self.get_definition(old.id, release.target), old):
+            return release
+        if earlier or not self._runs_alone(old):
+            return replace(
+                release, policy=replace(policy, rolls_back=False), restores=earlier.restores if earlier else None
+            )
+        return replace(release, target=self.keep_version(old, inherits_ports=False))
 
     def _choose_after_scaling(
-        self, record: ReleaseRecord, deployment: Deployment, old: RunSpec, new: RunSpec
+        self, record: ReleaseRecord, deployment: Deployment, old: RunSpec, new: RunSpec, overridden: Collection[str]
     ) -> Release | None:
         """Return the app's release after a change that keeps its configuration."""
         policy, earlier = deployment.startup_check, record.open_release
         asks_for_outcome = policy is not None and (policy.rolls_back or policy.timeout_seconds > 0)
         if earlier and not asks_for_outcome:
-            return _continue_release(earlier, record.last_good, deployment, new.instances)
+            return _continue_release(earlier, record.last_good, deployment, new.instances, overridden)
         if policy is None:
             return record.release
 
@@ -169,7 +229,7 @@ class ReleaseRecords:
             return replace(
                 self._begin_release(record, deployment, policy, old, new),
                 added_since=parse_version(deployment.version),
-                target=self.keep_version(old, record.baseline),
+                target=self.keep_version(old, inherits_ports=True),
             )
         return record.release
 
@@ -193,10 +253,12 @@ class ReleaseRecords:
         """Return the version and the number of instances to restore if the successor of `old` fails."""
         earlier, good = record.open_release, record.last_good
         if not old.instances:
-            return self.keep_version(old, record.baseline), 0
+            return self.keep_version(old, inherits_ports=True), 0
         if good and good.configuration == config_version(old):
             return good, old.instances
-        if earlier and earlier.target and not earlier.added_since:
+        # Cancelling a rollback can "roll back" to a version that has never run.
+        is_doubtful = good and earlier and earlier.state == ReleaseState.ROLLING_BACK
+        if earlier and earlier.target and not (earlier.added_since or is_doubtful):
             return earlier.target, earlier.target_instances
         if good:
             return good, old.instances
@@ -205,12 +267,15 @@ class ReleaseRecords:
         running = self._list_running_definitions(old.id)
         if earlier and (not running or earlier.state == ReleaseState.FAILED):
             return None, old.instances
-        return self.keep_version(min(running, key=config_version, default=old), ports_from=None), old.instances
+        return self.keep_version(min(running, key=config_version, default=old), inherits_ports=False), old.instances
 
     def _begin_rollback(
         self, record: ReleaseRecord, deployment: Deployment, old: RunSpec, new: RunSpec
     ) -> ReleaseRecord:
         release, is_scaling = record.open_release, config_version(old) == config_version(new)
+        if release and is_scaling and release.target and release.target.configuration != release.configuration:
+            # Only a scaling is undone, and the release goes on.
+            return replace(record, release=replace(release, target_instances=new.instances))
         if release is None:
             if is_scaling:
                 return record
@@ -218,7 +283,7 @@ class ReleaseRecords:
                 return replace(record, release=None)
             release = self._begin_release(record, deployment, deployment.startup_check, None, old)
 
-        target = self.keep_version(new, record.baseline)
+        target = self.keep_version(new, inherits_ports=True)
         if release.target and release.target.configuration == target.configuration:
             target = release.target
         release = replace(
@@ -228,6 +293,7 @@ class ReleaseRecords:
             configuration=target.configuration,
             target=target,
             target_instances=new.instances,
+            restores=None,
         )
         # The version that is being undone may have worked for a while, but no later rollback should return to it.
         is_undone = record.last_good is not None and record.last_good.configuration > target.configuration
@@ -241,12 +307,20 @@ class ReleaseRecords:
         self._on_changed(app_id)
 
 
-def _continue_release(release: Release, good: KnownVersion | None, deployment: Deployment, instances: int) -> Release:
-    """Return an open release as part of the deployment that scales its app to `instances`."""
+def _continue_release(
+    release: Release, good: KnownVersion | None, deployment: Deployment, instances: int, overridden: Collection[str]
+) -> Release:
+    """Return an open release after a deployment has scaled its app to `instances`."""
     parked = None if release.target_instances else release.target
     # The definition with which the app was parked may never have run, so a rollback must not start it.
     if instances and good and parked and good.configuration < parked.configuration < release.configuration:
         release = replace(release, target=good)
 
-    state = ReleaseState.DEPLOYING if release.state == ReleaseState.STOPPED else release.state
-    return replace(release, state=state, deployment=deployment.id, target_instances=instances)
+    # Only a scaling that takes the place of the release's deployment carries the release, and is cancelled with it.
+    carrier = deployment.id if release.deployment in overridden else release.deployment
+    return replace(release, deployment=carrier, target_instances=instances)
+
+
+def is_same_definition(old: RunSpec, new: RunSpec) -> bool:
+    """Return whether only restarts and scaling lie between two definitions."""
+    return same_config(*(replace(spec, labels={**spec.labels, RESTARTED: ""}) for spec in (old, new)))

@@ -29,6 +29,8 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, Symptom, SymptomKind, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
 from mesosctl.shared.marathon_model.answers.release import (
+    MAX_EXTENSION_SECONDS,
+    STABLE_SECONDS,
     ReleaseFailure,
     find_release_failure,
 )
@@ -51,6 +53,8 @@ class _Watch:
     judged_at: float
     seconds_counted: float = 0.0
     """For how long Marathon has been able to launch the app."""
+    seconds_declared: float = 0.0
+    """How much of that time instances have spent starting and stopping as their definitions allow."""
     is_surveying: bool = True
 
 
@@ -72,7 +76,10 @@ class Releases:
 
     def prepare(self, app_id: str, instances: Sequence[Instance]) -> bool:
         """Observe an app before it is reconciled. Return whether its old instances must stay to be probed."""
-        app, release = self.core.specs.get(app_id), self.records.get(app_id).open_release
+        app = self.core.specs.get(app_id)
+        if app and self.records.get(app_id).open_release and self.good_versions.has_started_alone(app, instances):
+            self.records.store(app_id, self.records.close_kept_release(app))
+        release = self.records.get(app_id).open_release
         self._end_finished_move(app, instances)
         if app is None or release is None:
             if watch := self._watches.pop(app_id, None):
@@ -86,15 +93,14 @@ class Releases:
             watch = self._watches[app_id] = _Watch(release_id=release.id, began=now, judged_at=now)
             self.core.ports.drop_warning(app_id)
 
-        running = [instance for instance in instances if instance.is_running]
-        samples = draw_samples(running)
+        samples = draw_samples(instances)
         unanswered = self.good_versions.survey_ports(app, samples)
         if watch.is_surveying and (not unanswered or now - watch.began >= _SILENCE_SECONDS):
             watch.is_surveying = False
             if unanswered:
                 self.core.ports.warn_of_silence(*unanswered[0])
 
-        self.assessor.observe(app, running, is_surveying=watch.is_surveying)
+        self.assessor.observe(app, instances, is_surveying=watch.is_surveying)
         if not watch.is_surveying:
             self.good_versions.promote(app, samples)
         until_stable = self.assessor.compute_seconds_until_stable(app_id, release.compute_stable_seconds(app))
@@ -162,7 +168,12 @@ class Releases:
         seconds = release.compute_stable_seconds(app)
         if not all(self.assessor.is_stable(instance, seconds) for instance in filter(release.is_replacement, active)):
             return False
-        if not active or release.state == ReleaseState.ROLLING_BACK or release.policy.is_move:
+        if release.state == ReleaseState.ROLLING_BACK:
+            # The restored version has no trial, but whatever broke its successor may make it crash too.
+            return not any(
+                self.clock.now() - one.since < STABLE_SECONDS or self.assessor.is_crashing(one) for one in active
+            )
+        if not active or release.policy.is_move:
             return True
 
         urls = self.core.diagnose(app).urls
@@ -185,6 +196,8 @@ class Releases:
         if not self._can_launch(diagnosis):
             return None
         watch.seconds_counted += min(elapsed, _RECHECK_SECONDS)
+        if policy.extends_timeout and diagnosis.within_declared_time:
+            watch.seconds_declared += min(elapsed, _RECHECK_SECONDS)
 
         symptoms = list(diagnosis.symptoms or ())
         if not _has_unserved_url(diagnosis.urls, release):
@@ -196,7 +209,8 @@ class Releases:
         failure = find_release_failure(
             counted, patience=policy.patience_seconds, since=release.version, grace=policy.grace_seconds
         )
-        is_late = policy.timeout_seconds and watch.seconds_counted >= policy.timeout_seconds + 2 * policy.stable_seconds
+        extension = 2 * policy.stable_seconds + min(watch.seconds_declared, MAX_EXTENSION_SECONDS)
+        is_late = policy.timeout_seconds and watch.seconds_counted >= policy.timeout_seconds + extension
         if failure or not is_late:
             return failure
 
@@ -216,8 +230,7 @@ class Releases:
 
     def _list_unopened_ports(self, app: RunSpec) -> list[AppPort]:
         """Return the required ports, including those with a VIP, on which no instance at all listens."""
-        baseline = self.records.get(app.id).baseline
-        used = self.records.list_ports(app, baseline) + self.records.list_ports(app, baseline, shared=True)
+        used = self.records.list_required_ports(app) + self.records.list_required_ports(app, shared=True)
         required = (port for port in self.core.ports.list_ports(app) if port.has_vip or port.index in used)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
 

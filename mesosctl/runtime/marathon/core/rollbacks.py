@@ -13,9 +13,9 @@ from mesosctl.runtime.marathon.core.deployments import (
     revert_deployment,
 )
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
-from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
+from mesosctl.runtime.marathon.core.release_records import ReleaseRecords, is_same_definition
 from mesosctl.runtime.marathon.core.secrets import SecretStore
-from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, with_instances
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.group import find_spec
@@ -88,22 +88,9 @@ class Rollbacks:
         reverted: Collection[str] = ()
         if deployment:
             root, reverted = revert_deployment(root, deployment, self.core.volume_sizes), deployment.affected
-
-        for app_id in reverted:
-            previous, present = find_spec(root, app_id), self.core.specs.get(app_id)
-            if previous is None or present is None:
-                continue
-
-            record, current = self.records.get(app_id), config_version(present)
-            only_scales = config_version(previous) == current
-            if record.open_release:
-                target = self._find_target(app_id)
-                if target and not (only_scales and config_version(target) == current):
+            for app_id in reverted:
+                if target := self._find_better_target(deployment, app_id, wants_last_good=wants_last_good):
                     targets[app_id] = target
-            elif wants_last_good and previous.instances and not only_scales:
-                good = record.last_good
-                if good and good.configuration != current:
-                    targets[app_id] = self._adapt(self.records.get_definition(app_id, good), previous.instances)
 
         restored = list(filter(None, targets.values()))
         if not (deployment or restored):
@@ -111,6 +98,33 @@ class Rollbacks:
         for target in restored:
             root = put(root, target)
         return root, {*reverted, *(target.id for target in restored)}
+
+    def predict_cancellation(self, deployment: Deployment, app_id: str) -> RunSpec | None:
+        """Return the definition that `app cancel` would restore, or None if the deployment has created the app."""
+        target = self._find_target(app_id) if self.is_member(app_id, deployment.id) else None
+        target = self._find_better_target(deployment, app_id, wants_last_good=True) or target
+        return target or find_spec(deployment.original, app_id)
+
+    def _find_better_target(self, deployment: Deployment, app_id: str, *, wants_last_good: bool) -> RunSpec | None:
+        """Return the definition that a cancellation restores, or None if it is the one from before the deployment."""
+        previous, present = find_spec(deployment.original, app_id), self.core.specs.get(app_id)
+        if previous is None or present is None:
+            return None
+
+        record, current = self.records.get(app_id), config_version(present)
+        only_scales, good = config_version(previous) == current, record.last_good
+        if release := record.open_release:
+            target = self._find_target(app_id) if release.deployment == deployment.id else None
+            return None if target and only_scales and config_version(target) == current else target
+        if (
+            wants_last_good
+            and previous.instances
+            and good
+            and good.configuration != current
+            and not is_same_definition(previous, present)
+        ):
+            return self._adapt(self.records.get_definition(app_id, good), previous.instances)
+        return None
 
     def roll_back_after_failure(self, app_ids: Collection[str]) -> dict[str, str]:
         """Roll these apps back. Return the reason for each app that must stay as it is, by id."""

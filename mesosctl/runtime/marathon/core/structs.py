@@ -556,6 +556,8 @@ class Assessment(NamedTuple):
     """The index of the required port that the instance waits for."""
     is_protected: bool = False
     """Whether the instance runs the version that its app's release would return to."""
+    may_recover: bool = False
+    """Whether the instance is down only for failed health checks, and has not used up its `maxConsecutiveFailures`."""
 
     @property
     def closed_port(self) -> int | None:
@@ -594,6 +596,8 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target_instances: int = 0
     earlier_stable_seconds: float = 0.0
     """The longest trial of the releases that this one has overridden. Their versions must still pass it to be good."""
+    restores: KnownVersion | None = None
+    """If the user has asked for an earlier good version, that version. Its ports replace those of `target`."""
     failed_app: str = ""
     reason: str = ""
     symptom: Symptom | None = None
@@ -650,12 +654,16 @@ class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     last_good: KnownVersion | None = None
     release: Release | None = None
     move: Move | None = None
+    earlier_good: tuple[KnownVersion, ...] = ()
+    """The predecessors of `last_good`, the newest first. Only their ports are kept, for a rollback to one of them."""
 
     @property
     def open_release(self) -> Release | None:
-        """The latest release, unless it has ended with a version that works."""
-        has_ended = self.release is None or self.release.state in _ENDED_STATES
-        return None if has_ended else self.release
+        """The latest release, unless it has ended with a version that works or that the user has kept for good."""
+        release = self.release
+        if release is None or (release.state == ReleaseState.STOPPED and release.target is None):
+            return None
+        return None if release.state in _ENDED_STATES else release
 
     @property
     def baseline(self) -> KnownVersion | None:
@@ -666,6 +674,17 @@ class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     @property
     def known_versions(self) -> list[KnownVersion]:
         return [known for known in (self.last_good, self.baseline) if known]
+
+    def find_good_version(self, configuration: str) -> KnownVersion | None:
+        versions = filter(None, (self.last_good, *self.earlier_good))
+        return next((known for known in versions if known.configuration == configuration), None)
+
+    def is_restartable(self, instance: Instance) -> bool:
+        """Return whether this is an old instance that gets a new task of the last good version when its task exits."""
+        release, configuration = self.open_release, config_version(instance.app)
+        if not (release and self.last_good) or instance.app.resident:
+            return False
+        return self.last_good.configuration == configuration != release.configuration
 
     def is_added_by_move(self, instance: Instance) -> bool:
         move = self.move

@@ -14,16 +14,18 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 
 from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.availability import Assessor
+from mesosctl.runtime.marathon.core.declared_times import compute_recovery_seconds, list_health_checks
 from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.obstacles import Obstacle
-from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
+from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, Deployment, Goal, Instance
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
-from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS, MAX_STABLE_SECONDS
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.shared.marathon_model.pod import PodHealthCheck
 
@@ -48,8 +50,7 @@ _SLOW_START_ADVICE = "if it needs longer to start, set gracePeriodSeconds in its
 class Symptoms:
     """Measures the symptoms of apps.
 
-    The callback `definition` returns the definition that an instance would run next. The callback `ready` tells whether
-    an instance has passed the checks that a deployment waits for.
+    The callback `definition` returns the definition that an instance would run next.
     """
 
     def __init__(
@@ -59,14 +60,14 @@ class Symptoms:
         health: HealthChecks,
         ports: PortChecks,
         definition: Callable[[Instance], RunSpec],
-        ready: Callable[[Instance], bool],
+        assessor: Assessor,
     ) -> None:
         self._clock = clock
         self._instances = instances
         self._health = health
         self._ports = ports
         self._definition = definition
-        self._ready = ready
+        self._assessor = assessor
         self._leading_since = clock.monotonic()
         self._standstills: dict[str, float] = {}
         """A cache of each deployment's standstill, the seconds for which it has made no progress, by the deployment's
@@ -140,7 +141,7 @@ class Symptoms:
         if error := self._health.last_error(instance):
             reason += f": {error}"
 
-        checks = _list_health_checks(app)
+        checks = list_health_checks(app)
         start_seconds = max(map(_compute_start_allowance, checks))
         if not has_failed:
             # No check has failed, so the program may simply be slow to start. `_compute_start_allowance` ignores the
@@ -149,6 +150,8 @@ class Symptoms:
             # and the program gets the whole grace period.
             grace = max(check.gracePeriodSeconds for check in checks)
             start_seconds = max(start_seconds, min(grace, self._ports.measure_time_to_listen(instance)))
+        elif self._health.has_been_healthy(instance):
+            start_seconds = max(start_seconds, compute_recovery_seconds(app))
 
         yield Symptom(
             kind=SymptomKind.HEALTH_CHECK,
@@ -168,16 +171,9 @@ class Symptoms:
         If the instance was healthy once, the time counts from when its checks began to fail. Otherwise the time counts
         from the start of the instance.
         """
-        now = self._clock.now()
-        seconds_failing: list[float] = []
-        for check, result in zip(instance.app.healthChecks, self._health.results(instance), strict=True):
-            if not result or result.alive:
-                continue
-            if result.last_success is not None and result.last_failure is not None:
-                # The time of the first failure is not recorded, so it is estimated from the number of failures.
-                earlier_failures = result.consecutive_failures - 1
-                seconds_failing.append(now - result.last_failure + earlier_failures * check.intervalSeconds)
-        return max(seconds_failing, default=now - instance.since)
+        if self._health.healthy(instance) is False and self._health.has_been_healthy(instance):
+            return self._health.measure_failing_time(instance)
+        return self._clock.now() - instance.since
 
     def _measure_placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom for instances that cannot be placed, unless the app or its deployment is making progress."""
@@ -205,10 +201,12 @@ class Symptoms:
             return True
         if instance.condition is not Condition.RUNNING:
             return instance.condition in _TRANSIENT_CONDITIONS
-        if instance.goal is not Goal.RUNNING:
+        if self._assessor.is_leaving(instance):
             return True
-        is_up_to_date = config_version(instance.app) == config_version(self._definition(instance))
-        return is_up_to_date and not self._ready(instance)
+        if config_version(instance.app) == config_version(self._definition(instance)):
+            return not self._assessor.is_available(instance)
+        # An old instance that does not work will either recover, or be found broken and give up its room.
+        return not (self._assessor.assess(instance).state.is_working or self._assessor.is_broken(instance))
 
     def _measure_deployment_standstill(self, deployment: Deployment) -> float:
         """Return for how long none of the deployment's apps has changed, but at most the deployment's age."""
@@ -335,12 +333,6 @@ def _suggest_health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> st
 def _sends_address_as_host(check: AppHealthCheck | PodHealthCheck) -> bool:
     """Return whether this is an HTTP check without a `host`, which sends the task's address as its Host header."""
     return isinstance(check, AppHealthCheck) and "HTTP" in check.protocol and check.host is None
-
-
-def _list_health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
-    if isinstance(app, Pod):
-        return [container.healthCheck for container in app.containers if container.healthCheck]
-    return app.healthChecks
 
 
 def _compute_start_allowance(check: AppHealthCheck | PodHealthCheck) -> float:

@@ -191,6 +191,9 @@ class DeploymentProgress(msgspec.Struct, frozen=True, kw_only=True, rename="came
     """`waits_for`, as text for users."""
     message: str = ""
     """The instance counts and the reason, as text for users."""
+    cancel_version: str = ""
+    """The version that `app cancel` restores, with `cancel_instances`. Empty for a new app, and up to Marathon 0.9."""
+    cancel_instances: int = 0
 
 
 class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
@@ -328,7 +331,10 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """None after a change without a startup check, and up to Marathon 0.8."""
     last_good: str = msgspec.field(name="lastGood", default="")
     """The last version whose instances became available, if one is known."""
+    previous_good: str = msgspec.field(name="previousGood", default="")
     awaiting_restore: tuple[HeldInstance, ...] = msgspec.field(name="awaitingRestore", default=())
+    within_declared_time: bool = msgspec.field(name="withinDeclaredTime", default=False)
+    """Whether a change waits for an instance that starts or stops within the time that its definition allows."""
 
     @property
     def is_only_awaiting_restore(self) -> bool:

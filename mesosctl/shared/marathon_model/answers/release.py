@@ -21,6 +21,10 @@ PATIENCE = 15.0
 STABLE_SECONDS = 5.0
 """How long new instances must keep running by default. The web UI has the same value in its `api.js`."""
 MAX_STABLE_SECONDS = 86400.0
+LISTEN_SECONDS = 60.0
+"""How long a task may take to open its ports, unless a health check gives it longer."""
+MAX_EXTENSION_SECONDS = 86400.0
+"""The most that the declared start and stop times of instances can add to a timeout."""
 
 
 class StartupCheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
@@ -41,6 +45,8 @@ class StartupCheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     """See `grace` in `find_release_failure`."""
     timeout_seconds: float = 0.0
     """How long the release may take while Marathon can launch the app, or 0 for no limit."""
+    extends_timeout: bool = msgspec.field(name="extendTimeout", default=False)
+    """Whether the timeout pauses while the app is `Diagnosis.within_declared_time`. Marathon 0.9.0 ignores this."""
     allows_unserved: bool = msgspec.field(name="allowUnserved", default=False)
     """Whether the user has accepted that the labels ask for a URL which the cluster cannot serve."""
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass
-from enum import Enum
+from enum import Enum, auto
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, Purpose
@@ -18,27 +20,43 @@ from tests.helpers.runtime.marathon_core import START, offer
 from tests.unit.marathon.residents import label
 
 HOSTS = ("a1", "a2", "a3")
-SLOW_STOP_SECONDS = 6
-"""How long a slow program takes to exit after a kill has closed its port."""
+TASK_CPUS = 0.1
+KILLING_REPORT_SECONDS = 10
+"""How late the news that a task is being killed may reach Marathon."""
 
 
 class Program(Enum):
-    """How a version behaves: after how many seconds it listens, and after how many it exits."""
+    """How a version behaves."""
 
-    WORKS = (1, math.inf)
-    SLOW = (20, math.inf)
-    HANGS = (math.inf, math.inf)
-    CRASHES = (math.inf, 1)
-    CRASHES_LATE = (1, 15)
+    WORKS = auto()
+    SLOW = auto()
+    """It needs all the time to start and to stop that its app's `Timings` declare."""
+    HANGS = auto()
+    CRASHES = auto()
+    CRASHES_LATE = auto()
+    PORTLESS = auto()
+    """A worker whose definition has no port."""
+    IGNORES_PORT = auto()
+    """A worker whose definition has a port. Only the way in which it is deployed tells it from one that hangs."""
 
-    def __init__(self, listens_after: float, exits_after: float) -> None:
-        self.listens_after = listens_after
-        self.exits_after = exits_after
-        self.ever_listens = listens_after < exits_after
-        self.is_sound = self.ever_listens and exits_after == math.inf
+    def __init__(self, _: int) -> None:
+        self.exits_after = {"CRASHES": 1, "CRASHES_LATE": 15}.get(self.name, math.inf)
+        self.ever_listens = self.name in ("WORKS", "SLOW", "CRASHES_LATE")
+        self.is_sound = self.name in ("WORKS", "SLOW", "PORTLESS")
 
     def __repr__(self) -> str:
         return self.name
+
+
+class Timings(Struct, frozen=True, repr_omit_defaults=True):
+    """The seconds that an app's slow versions need, and the settings of its health check."""
+
+    start: int = 20
+    stop: int = 6
+    spare_grace: int = 10
+    """By how much the grace period exceeds `start`."""
+    interval: int = 3
+    max_failures: int = 3
 
 
 def get_program(version: str) -> Program:
@@ -53,11 +71,21 @@ class Task:
     version: str
     program: Program
     host: str
-    reservation: str | None
+    reserved: set[tuple[str, str]]
+    """The reservation and the name of each reserved resource that the task uses."""
+    timings: Timings
+    exits_after: float
     state: TaskState = TaskState.TASK_STAGING
     age: int = 0
     is_killed: bool = False
     seconds_stopping: int = 0
+    has_passed_check: bool = False
+    failures_to_come: int = 0
+    """How many health checks the task will fail although it serves its clients."""
+
+    @property
+    def starts_after(self) -> int:
+        return self.timings.start if self.program is Program.SLOW else 1
 
     @property
     def runs(self) -> bool:
@@ -65,16 +93,20 @@ class Task:
 
     @property
     def listens(self) -> bool:
-        return self.runs and self.age >= self.program.listens_after
+        return self.runs and self.program.ever_listens and self.age >= self.starts_after
 
     def make_status(self) -> TaskStatus:
         return TaskStatus(task_id=TaskID(self.id), state=self.state, agent_id=AgentID(f"agent-{self.host}"))
 
 
 class Agents:
-    """The master and its agents, which have room for everything and keep their reservations."""
+    """The master and its agents, which keep their reservations."""
 
-    def __init__(self) -> None:
+    def __init__(self, timings: Mapping[str, Timings]) -> None:
+        self.timings = timings
+        self.slots: dict[str, int] | None = None
+        """For how many tasks each host has room, or None if there is room for everything."""
+        self.starts_fail_until = 0.0
         self.now = START
         self.tasks: dict[str, Task] = {}
         self.deactivated: str | None = None
@@ -83,6 +115,9 @@ class Agents:
 
     def list_tasks(self, app: str) -> list[Task]:
         return [task for task in self.tasks.values() if task.app == app]
+
+    def count_tasks(self, host: str) -> int:
+        return sum(task.host == host for task in self.tasks.values())
 
     def has_volumes(self, host: str) -> bool:
         return bool(self._reserved[host])
@@ -95,10 +130,12 @@ class Agents:
             before = task.state
             task.age += task.runs
             task.seconds_stopping += task.is_killed
-            has_stopped = task.seconds_stopping >= (SLOW_STOP_SECONDS if task.program is Program.SLOW else 1)
-            if has_stopped or task.age >= task.program.exits_after:
+            has_stopped = task.seconds_stopping >= (task.timings.stop if task.program is Program.SLOW else 1)
+            if has_stopped or task.age >= task.exits_after:
                 task.state = TaskState.TASK_KILLED if task.is_killed else TaskState.TASK_FAILED
                 self._ended[task.id] = self.tasks.pop(task.id)
+            elif task.seconds_stopping >= KILLING_REPORT_SECONDS:
+                task.state = TaskState.TASK_KILLING
             else:
                 task.state = TaskState.TASK_RUNNING
             if task.state is not before:
@@ -111,30 +148,39 @@ class Agents:
 
     def answer(self, probe: Probe) -> ProbeResult:
         task = self.tasks.get(probe.task_id)
+        if task and task.listens and probe.purpose is Purpose.HEALTH:
+            task.has_passed_check = not task.failures_to_come
+            if task.failures_to_come:
+                task.failures_to_come -= 1
+                return ProbeResult(connected=True, status=503)
         if probe.purpose is Purpose.HOST or (task and task.listens):
             return ProbeResult(connected=True, status=200)
         return ProbeResult(connected=False, refused=True, cause="connection refused")
 
     def make_offers(self) -> list[Offer]:
-        in_use = {task.reservation for task in self.tasks.values()}
+        in_use = {part for task in self.tasks.values() for part in task.reserved}
         offers = []
         for host, reservations in self._reserved.items():
             if host != self.deactivated:
-                plain = offer(host, f"{host}-{self.now}")
-                free = (resource for name in reservations if name not in in_use for resource in reservations[name])
+                cpus = TASK_CPUS * (self.slots[host] - self.count_tasks(host)) if self.slots else 8
+                plain = offer(host, f"{host}-{self.now}", f"cpus:{cpus:.1f};mem:8192;disk:10000;ports:[31000-31099]")
+                free = (one for name in reservations for one in reservations[name] if (name, one.name) not in in_use)
                 offers.append(replace(plain, resources=(*plain.resources, *free)))
         return offers
 
     def perform(self, host: str, operation: Offer.Operation) -> None:
         reservations = self._reserved[host]
         if operation.reserve:
-            reservations[label(operation.reserve.resources[0])] = operation.reserve.resources
+            name = label(operation.reserve.resources[0])
+            reservations[name] = (*reservations.get(name, ()), *operation.reserve.resources)
         elif operation.create:
             name = label(operation.create.volumes[0])
             others = (resource for resource in reservations[name] if resource.name != "disk")
             reservations[name] = (*others, *operation.create.volumes)
         elif operation.unreserve:
-            reservations.pop(label(operation.unreserve.resources[0]), None)
+            name, kinds = label(operation.unreserve.resources[0]), {one.name for one in operation.unreserve.resources}
+            if rest := tuple(resource for resource in reservations.pop(name, ()) if resource.name not in kinds):
+                reservations[name] = rest
         elif operation.launch:
             for task in operation.launch.task_infos:
                 self._launch(host, task)
@@ -142,5 +188,7 @@ class Agents:
     def _launch(self, host: str, info: TaskInfo) -> None:
         id, version = info.task_id.value, info.command.value
         app, _ = derive_app_and_instance_id(id)
-        reservation = next((label(resource) for resource in info.resources if resource.reservation), None)
-        self.tasks.setdefault(id, Task(id, app, version, get_program(version), host, reservation))
+        reserved = {(label(resource), resource.name) for resource in info.resources if resource.reservation}
+        program = Program.CRASHES if self.now < self.starts_fail_until else get_program(version)
+        timings = self.timings.get(app, Timings())
+        self.tasks.setdefault(id, Task(id, app, version, program, host, reserved, timings, program.exits_after))

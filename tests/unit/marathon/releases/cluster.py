@@ -10,11 +10,11 @@ from typing import Any
 from mesosctl.runtime.marathon.core.deployments import LockedError
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Deployment
-from mesosctl.shared.marathon_model import parse_app, put, update_app
+from mesosctl.shared.marathon_model import App, parse_app, put, update_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck, find_release_failure
 from tests.helpers.runtime.marathon_core import START
 from tests.unit.marathon.releases import steps
-from tests.unit.marathon.releases.agents import Agents, Program, Task, get_program
+from tests.unit.marathon.releases.agents import HOSTS, TASK_CPUS, Agents, Program, Task, get_program
 from tests.unit.marathon.releases.leaders import EarlierLeader, EndlessWrites, Leader
 from tests.unit.marathon.releases.referee import BrokenInvariant, Invariant, Referee, Request
 from tests.unit.marathon.releases.steps import APPS, WEB, WORKER, Scenario, Sender, Shape, Step
@@ -23,7 +23,6 @@ TIMEOUT_SECONDS = 600
 DRAIN_SECONDS = 90
 AFTERMATH_SECONDS = 30
 """How long the cluster is watched after the last step, even if nothing more has to happen."""
-HEALTH_CHECK = {"protocol": "HTTP", "delaySeconds": 1, "intervalSeconds": 3, "gracePeriodSeconds": 30}
 VOLUME = {"containerPath": "data", "mode": "RW", "persistent": {"size": 64}}
 
 Command = Iterator[None]
@@ -35,7 +34,8 @@ class Cluster:
 
     def __init__(self, scenario: Scenario) -> None:
         self._scenario = scenario
-        self._agents = Agents()
+        self._shapes = {WEB: scenario.web, WORKER: scenario.worker}
+        self._agents = Agents({id: shape.timings for id, shape in self._shapes.items()})
         self._referee = Referee(self._agents)
         self._store: dict[str, bytes] = {}
         self._leader = Leader(self._store, self._agents, self._check_kill)
@@ -43,6 +43,8 @@ class Cluster:
         self._versions: dict[str, list[str]] = {id: [] for id in APPS}
         self._successes: set[tuple[str, str]] = set()
         self._descriptions: dict[str, str] = {}
+        self._before_scaling: dict[str, App] = {}
+        """By the id of each deployment that has only scaled an app, the app before it."""
         self.log: list[str] = []
 
     @property
@@ -58,7 +60,10 @@ class Cluster:
             raise BrokenInvariant(Invariant.PROGRESS, f"Marathon writes {error} without end") from None
 
     def _take_steps(self) -> None:
-        self._create_apps({WEB: self._scenario.web, WORKER: self._scenario.worker})
+        self._create_apps(self._shapes)
+        if self._scenario.is_full:
+            self._agents.slots = {host: self._agents.count_tasks(host) for host in HOSTS}
+            self._send({"/waiting": {"cmd": "v1 PORTLESS", "cpus": TASK_CPUS, "mem": 32}})
         self._back_up()
         self.log.clear()
 
@@ -71,7 +76,9 @@ class Cluster:
         if not self._leader.judges_releases:
             self._elect(steps.Elect())
         self._wait(AFTERMATH_SECONDS)
-        deadline = self._agents.now + 2 * TIMEOUT_SECONDS
+        # Up to five instances of each app may be replaced one at a time, and then be rolled back.
+        declared = sum(one.start + one.stop + one.interval for one in self._agents.timings.values())
+        deadline = self._agents.now + 2 * TIMEOUT_SECONDS + 10 * declared
         while unfinished := self._referee.find_unfinished():
             if self._agents.now > deadline:
                 raise unfinished
@@ -100,6 +107,14 @@ class Cluster:
                 tasks = self._agents.list_tasks(id)[:1]
                 self._referee.requested_kills.update(task.id for task in tasks)
                 self._kill(id, tasks, scale=scale)
+            case steps.Exit(id):
+                self._exit_old_task(id)
+            case steps.Falter(id):
+                for task in self._agents.list_tasks(id):
+                    if task.has_passed_check:
+                        task.failures_to_come = (task.timings.max_failures or 4) - 1
+            case steps.BreakStarts(seconds):
+                self._agents.starts_fail_until = self._agents.now + seconds
             case steps.Cancel(id, keep, is_plain):
                 for deployment in self._marathon.list_deployment_ids(id):
                     self._cancel(deployment, keep=keep, is_plain=is_plain)
@@ -111,6 +126,14 @@ class Cluster:
                 self._back_up()
             case steps.Restore():
                 self._restore()
+
+    def _exit_old_task(self, id: str) -> None:
+        for task in self._agents.list_tasks(id):
+            if task.runs and task.version != self._marathon.apps[id].cmd:
+                self._referee.note_exit(task)
+                task.exits_after = task.age
+                self._wait(1)
+                return
 
     # Time and leaders.
 
@@ -135,6 +158,11 @@ class Cluster:
         for id, app in self._referee.apps.items():
             if app.request and (id, app.request.id) not in self._successes and self._has_succeeded(id, app.request):
                 self._successes.add((id, app.request.id))
+                self._referee.check_success(id)
+
+            release = self._leader.find_release(id)
+            if release and release.state == "rolled-back" and (id, release.deployment) not in self._successes:
+                self._successes.add((id, release.deployment))
                 self._referee.check_success(id)
 
     def _has_succeeded(self, id: str, request: Request) -> bool:
@@ -176,21 +204,30 @@ class Cluster:
 
     def _create_apps(self, shapes: Mapping[str, Shape]) -> None:
         versions = {id: self._name_version(id, shape.first) for id, shape in shapes.items()}
-        deployment = self._send({id: _define_app(shape, versions[id]) for id, shape in shapes.items()})
+        deployment = self._send(
+            {id: _define_app(shape, versions[id], is_full=self._scenario.is_full) for id, shape in shapes.items()}
+        )
         self._referee.note_request(Request(deployment.id, versions, Sender.PLAIN), self._marathon.apps)
-        while self._referee.find_unfinished():
-            assert self._agents.now < START + TIMEOUT_SECONDS
+        while self._marathon.deployments or self._referee.find_unfinished():
+            assert self._agents.now < START + 4 * TIMEOUT_SECONDS
             self._wait(1)
-        self._wait(15)
+        self._wait(15 + max(shape.timings.interval * shape.has_health_check for shape in shapes.values()))
         for app in self._referee.apps.values():
             app.is_unprotected = False
 
     def _name_version(self, id: str, program: Program) -> str:
+        if self._shapes[id].has_health_check and program in (Program.PORTLESS, Program.IGNORES_PORT):
+            program = Program.SLOW
         self._versions[id].append(f"v{len(self._versions[id]) + 1} {program.name}")
         return self._versions[id][-1]
 
     def _send(
-        self, changes: Mapping[str, dict[str, Any]], check: StartupCheck | None = None, *, force: bool = False
+        self,
+        changes: Mapping[str, dict[str, Any]],
+        check: StartupCheck | None = None,
+        *,
+        force: bool = False,
+        sources: Mapping[str, str] = {},
     ) -> Deployment:
         """Change these fields of these apps. An app whose `cmd` is set to its present value is restarted."""
         marathon, restart = self._marathon, []
@@ -204,7 +241,7 @@ class Cluster:
         planned = marathon.plan_update(marathon.root, root, restart=restart, startup_check=check)
         if force and check is None:
             self._note_plain_override(planned.deployment.affected)
-        return marathon.commit_update(planned, force=force)
+        return marathon.commit_update(planned._replace(image_sources=sources), force=force)
 
     def _note_plain_override(self, ids: Collection[str]) -> None:
         """In Marathon's own API, a forced request stops another plain deployment for all its apps."""
@@ -214,9 +251,17 @@ class Cluster:
                 for id in affected.difference(ids):
                     self._referee.note_stop(id)
 
-    def _release(self, versions: Mapping[str, str], sender: Sender, *, force: bool, stable: int = 5) -> None:
-        changes = {id: {"cmd": version} for id, version in versions.items()}
-        deployment = self._send(changes, _make_check(sender, stable), force=force)
+    def _release(
+        self,
+        versions: Mapping[str, str],
+        sender: Sender,
+        *,
+        force: bool,
+        stable: int = 5,
+        sources: Mapping[str, str] = {},
+    ) -> None:
+        changes = {id: _define_version(version) for id, version in versions.items()}
+        deployment = self._send(changes, _make_check(sender, stable), force=force, sources=sources)
         request = Request(deployment.id, versions, sender, 0 if sender is Sender.PLAIN else stable)
         self._referee.note_request(request, self._marathon.apps)
         self._observe_marathon()
@@ -225,11 +270,15 @@ class Cluster:
 
     def _roll_back(self, id: str) -> None:
         earlier = self._versions[id][: self._versions[id].index(self._marathon.apps[id].cmd)]
-        if sound := [version for version in earlier if get_program(version).is_sound]:
-            self._release({id: sound[-1]}, Sender.NO_WAIT, force=True)
+        proven = self._referee.apps[id].proven
+        if sound := [version for version in earlier if self._referee.is_sound_version(id, version)]:
+            self._release({id: sound[-1]}, Sender.NO_WAIT, force=True, sources={id: proven.get(sound[-1], "")})
 
     def _scale(self, id: str, instances: int, check: StartupCheck | None = None, *, force: bool) -> None:
-        self._send({id: {"instances": instances}}, check, force=force)
+        before, was_idle = self._marathon.apps[id], not self._marathon.list_deployment_ids(id)
+        deployment = self._send({id: {"instances": instances}}, check, force=force)
+        if was_idle:
+            self._before_scaling[deployment.id] = before
         self._referee.note_scaling(self._marathon.apps[id])
         self._observe_marathon()
 
@@ -243,14 +292,29 @@ class Cluster:
 
     def _cancel(self, deployment: str, *, keep: bool = False, is_plain: bool) -> None:
         affected = self._list_affected(deployment)
+        plans = {id: self._marathon.diagnose(self._marathon.apps[id]).deploying for id in affected}
         self._marathon.cancel(deployment, force=keep, startup_check=None if is_plain else StartupCheck())
+        for id in () if keep else affected:
+            if before := self._before_scaling.get(deployment):
+                self._referee.check_result(self._marathon.apps[id], before.version, before.instances)
+            if not is_plain:
+                self._referee.check_result(
+                    self._marathon.apps[id], plans[id].cancel_version, plans[id].cancel_instances
+                )
+
         for id, app in list(self._referee.apps.items()):
             if keep and id in affected:
                 self._referee.note_stop(id)
                 if not self._leader.judges_releases:
-                    # A known limit: 0.8.0 then keeps no trace of a move, so its new instances pass for standbys.
+                    # As the upgrade notes say, 0.8.0 keeps no trace of the move, so its instances pass for standbys.
                     leaving = (task for task in self._agents.list_tasks(id) if task.host == self._agents.deactivated)
                     self._referee.requested_kills.update(task.id for task in leaving)
+            elif (
+                id in affected
+                and deployment in self._before_scaling
+                and self._marathon.apps[id].cmd == app.definition.cmd
+            ):
+                self._referee.note_scaling(self._marathon.apps[id])
             elif self._marathon.apps[id].version != app.definition.version:
                 self._referee.check_cancellation(self._marathon.apps[id], is_plain=is_plain)
         self._observe_marathon()
@@ -264,10 +328,11 @@ class Cluster:
         """Poll a release as `app apply` does, and cancel it if it fails and the leader will not roll it back."""
         while affected := self._list_affected(request.id):
             for id in affected:
-                symptoms = self._marathon.diagnose(self._marathon.apps[id]).symptoms
                 release = self._leader.find_release(id)
                 is_left_to_marathon = release and release.id == request.id and release.rolls_back
-                if find_release_failure(symptoms, since=version) and not is_left_to_marathon:
+                if is_left_to_marathon or (request.sender is Sender.WAITING and self._referee.apps[id].is_restarted):
+                    continue
+                if find_release_failure(self._marathon.diagnose(self._marathon.apps[id]).symptoms, since=version):
                     self._cancel(request.id, is_plain=request.sender is Sender.EARLIER_CLIENT)
                     return
             yield
@@ -325,22 +390,37 @@ class Cluster:
 
 def _make_check(sender: Sender, stable: int) -> StartupCheck | None:
     if sender is Sender.WAITING:
-        return StartupCheck(stable_seconds=stable, rolls_back=True, timeout_seconds=TIMEOUT_SECONDS)
+        return StartupCheck(
+            stable_seconds=stable, rolls_back=True, timeout_seconds=TIMEOUT_SECONDS, extends_timeout=True
+        )
     return None if sender is Sender.PLAIN else StartupCheck(stable_seconds=stable)
 
 
-def _define_app(shape: Shape, version: str) -> dict[str, Any]:
+def _define_version(version: str) -> dict[str, Any]:
+    return {"cmd": version, "portDefinitions": [] if get_program(version) is Program.PORTLESS else [{"port": 0}]}
+
+
+def _define_app(shape: Shape, version: str, *, is_full: bool) -> dict[str, Any]:
     minimum, over = shape.minimum_capacity, shape.over_capacity
     if shape.has_volume:
         minimum, over = min(minimum, 0.5), 0
+    strategy = {"minimumHealthCapacity": minimum, "maximumOverCapacity": over}
+    check = {
+        "protocol": "HTTP",
+        "intervalSeconds": shape.timings.interval,
+        "timeoutSeconds": 1,
+        "gracePeriodSeconds": shape.timings.start + shape.timings.spare_grace,
+        "maxConsecutiveFailures": shape.timings.max_failures,
+    }
     return {
-        "cmd": version,
-        "cpus": 0.1,
+        **_define_version(version),
+        "cpus": TASK_CPUS,
         "mem": 32,
         "instances": shape.instances,
-        "portDefinitions": [{"port": 0}],
-        "upgradeStrategy": {"minimumHealthCapacity": minimum, "maximumOverCapacity": over},
-        "healthChecks": [HEALTH_CHECK] if shape.has_health_check else [],
+        "taskKillGracePeriodSeconds": shape.timings.stop,
+        # Without a strategy, an old instance may give way to its successor.
+        **({} if is_full and minimum == 1 else {"upgradeStrategy": strategy}),
+        "healthChecks": [check] if shape.has_health_check else [],
         "dependencies": [WEB] if shape.depends_on_web else [],
         **({"container": {"type": "MESOS", "volumes": [VOLUME]}} if shape.has_volume else {}),
     }

@@ -78,7 +78,8 @@ class Leader(FakeEffects):
         probes, self.probes = self.probes, []
         for probe in probes:
             self.marathon.handle_probe_result(probe, self._agents.answer(probe))
-        if any(instance.task is None and not instance.suspended for instance in self.marathon.instances()):
+        is_waiting = any(instance.task is None and not instance.suspended for instance in self.marathon.instances())
+        if is_waiting or self.marathon._launcher.resizer.wants_offers:
             self.marathon.handle_offers(self._agents.make_offers())
         self._clock.advance(0)
 

@@ -7,23 +7,27 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
-from mesosctl.shared.marathon_model import App
-from tests.unit.marathon.releases.agents import Agents, Task, get_program
+from mesosctl.shared.marathon_model import App, config_version
+from tests.unit.marathon.releases.agents import Agents, Program, Task, get_program
 from tests.unit.marathon.releases.steps import APPS, WEB, Sender
 
 PROOF_SECONDS = 45
 """After all instances have listened for this long, Marathon must know that their version works."""
-RELEARN_SECONDS = 30
-"""How long the slowest program needs to listen and to become stable."""
+RELEARN_SECONDS = 10
+"""How long a program needs to become stable once it listens."""
+LISTEN_SECONDS = 60
+"""The start-up time of an app without a health check."""
 PROBE_SECONDS = 3
-"""The longest pause between two probes of a starting task. Marathon cannot know of a port that has opened since."""
+"""The longest pause between two probes of a starting port. Marathon cannot know that it has opened since."""
 
 
 class Invariant(Enum):
     CAPACITY = "Marathon's own kills leave the working instances that upgradeStrategy demands"
     ROLLBACK = "a failed release is rolled back if that was asked for, to the last version that worked"
-    SUCCESS = "a release that is reported as successful has working instances"
-    PROGRESS = "the release of a sound version is not abandoned"
+    SUCCESS = "a release or a rollback that is reported as complete has working instances"
+    PROGRESS = "a version that works within its declared times is released, and not rolled back"
+    UNDOING = "a restart keeps its definition, and a cancellation undoes only its deployment, as its plan says"
+    SERVING = "an old instance that exits during a release is replaced, as far as upgradeStrategy demands"
 
 
 class BrokenInvariant(AssertionError):
@@ -41,10 +45,10 @@ class Request:
     sender: Sender
     stable: int = 5
 
-    def can_pass(self, version: str) -> bool:
-        """Return whether the version listens for as long as this request demands."""
+    def is_outlasted_by(self, version: str) -> bool:
+        """Return whether the version runs for as long as this request demands."""
         program = get_program(version)
-        return program.ever_listens and program.exits_after - program.listens_after > self.stable
+        return program.exits_after - 1 > self.stable
 
 
 @dataclass
@@ -63,6 +67,18 @@ class Expectation:
     worked: set[str] = field(default_factory=set)
     """The last version that has certainly worked, and those of which some instance has listened since then."""
     settled_seconds: int = 0
+    proven: dict[str, str] = field(default_factory=dict)
+    """The configuration of each version that has certainly worked."""
+    is_restarted: bool = False
+    is_accepted: bool = False
+    """Whether the definition has certainly been deployed in a way that requires no port of it."""
+    owed: int = 0
+    """How many instances must work again, after an old one has exited."""
+
+    @property
+    def may_ignore_port(self) -> bool:
+        """Whether the last good version may be one without a port. Then a running process counts as working."""
+        return not all(get_program(version).ever_listens for version in self.worked)
 
 
 class Referee:
@@ -78,7 +94,9 @@ class Referee:
         self._trial_seconds: dict[tuple[str, str], int] = {}
         self._tried: set[tuple[str, str]] = set()
         """The apps and versions of which Marathon must have seen an instance pass its trial."""
-        self._relearned_at = 0.0
+        self._commands: dict[tuple[str, str], str] = {}
+        """The command that each app had at each of Marathon's timestamps."""
+        self._relearned_at: dict[str, float] = {}
         """When the successor of Marathon 0.8.0 has had the time to rebuild its records."""
 
     def note_request(self, request: Request, definitions: Mapping[str, App]) -> None:
@@ -88,33 +106,51 @@ class Referee:
                 self._too_short_lived = {entry for entry in self._too_short_lived if entry[0] != id}
             self._trial_seconds.setdefault((id, version), request.stable)
             self._too_short_lived.discard((id, version))
-            if not request.can_pass(version) and version not in self.apps[id].worked:
+            if not request.is_outlasted_by(version) and version not in self.apps[id].worked:
                 self._too_short_lived.add((id, version))
 
-            self.apps.setdefault(id, Expectation(definitions[id]))
+            is_new = id not in self.apps
+            before = self.apps.setdefault(id, Expectation(definitions[id]))
+            is_restart = not is_new and before.definition.cmd == version
+            if is_restart and (before.is_unprotected or before.is_stopped) and self._runs_alone(id):
+                self._accept(id)
+
             app = self._begin_version(definitions[id], request)
-            app.must_roll_back = request.sender is Sender.WAITING and self.is_judging and app.definition.instances > 0
+            app.is_restarted, app.is_accepted = is_restart, is_new or version in app.proven
+            if app.is_accepted:
+                app.worked.add(version)
+            asks_for_rollback = request.sender is Sender.WAITING and not is_restart
+            app.must_roll_back = asks_for_rollback and self.is_judging and app.definition.instances > 0
             app.is_unprotected = request.sender is Sender.PLAIN
             # A plain deployment does not wait until the old instances have been probed.
-            app.is_forgotten |= app.is_unprotected and self._agents.now < self._relearned_at
+            app.is_forgotten |= app.is_unprotected and self._agents.now < self._relearned_at.get(id, 0)
 
     def note_scaling(self, definition: App) -> None:
         app = self.apps[definition.id]
-        app.definition, app.settled_seconds = definition, 0
+        app.definition, app.settled_seconds, app.owed = definition, 0, 0
         if not definition.instances:
             app.must_roll_back = False
 
     def note_stop(self, id: str) -> None:
-        self.apps[id].is_stopped, self.apps[id].must_roll_back = True, False
+        app = self.apps[id]
+        app.is_stopped, app.must_roll_back, app.owed = True, False, 0
+
+    def note_exit(self, task: Task) -> None:
+        app = self.apps[task.app]
+        is_protected = app.request and not (app.is_unprotected or app.is_stopped or app.definition.resident)
+        is_last_good = app.worked == {task.version} and task.version in app.proven and task.program.is_sound
+        if is_protected and is_last_good:
+            app.owed = min(self._compute_minimum(app.definition), self._count_working(task.app))
 
     def note_end_of_earlier_leader(self, seen_running: set[str]) -> None:
         """Note what the next leader cannot know. `seen_running` has the tasks that are stored as running."""
         self._too_short_lived.clear()
-        self._relearned_at = self._agents.now + RELEARN_SECONDS
         for id, app in self.apps.items():
+            self._relearned_at[id] = self._agents.now + self._agents.timings[id].start + RELEARN_SECONDS
+            app.owed, app.proven, app.is_accepted = 0, {}, False
             app.must_roll_back = False
             tasks = self._agents.list_tasks(id)
-            # If only the newest version listens, the older ones may never have needed the port.
+            # As the upgrade notes say: if only the newest version listens, the older ones seem not to need the port.
             witnesses = [task for task in tasks if task.version != app.definition.cmd]
             witnesses = witnesses or [task for task in tasks if task.id in seen_running]
             app.is_forgotten |= not any(task.listens and task.program.is_sound for task in witnesses)
@@ -122,34 +158,37 @@ class Referee:
     def observe_tasks(self) -> None:
         """Note which versions work. Call this once a second."""
         for id, app in self.apps.items():
+            age = max((task.age for task in self._agents.list_tasks(id) if task.runs), default=0)
+            if (app.is_unprotected or app.is_stopped) and age >= LISTEN_SECONDS - 1 and self._runs_alone(id):
+                self._accept(id)
             app.worked.update(task.version for task in self._agents.list_tasks(id) if self._works(task))
             self._tried.update((id, task.version) for task in filter(self._is_tried, self._agents.list_tasks(id)))
             # Apps that were released together are rolled back together, so none is proven before the others.
             is_settled = app.definition.instances and all(map(self._is_settled, self._list_released_with(id)))
             app.settled_seconds = app.settled_seconds + 1 if is_settled and self.is_judging else 0
-            if app.settled_seconds >= PROOF_SECONDS:
+            if app.settled_seconds >= PROOF_SECONDS + max(map(self._get_probe_seconds, APPS)) - PROBE_SECONDS:
                 app.worked, app.is_forgotten = {app.definition.cmd}, False
+                app.proven[app.definition.cmd] = config_version(app.definition)
 
     def check_kill(self, task: Task) -> None:
-        is_known_to_listen = task.listens and task.age > task.program.listens_after + PROBE_SECONDS
-        if task.id in self.requested_kills or not (is_known_to_listen and task.program.is_sound):
+        is_known_to_work = self._works(task) and task.age > task.starts_after + self._get_probe_seconds(task.app)
+        if task.id in self.requested_kills or not (is_known_to_work and task.program.is_sound):
             return
 
         app = self.apps[task.app]
         definition = app.definition
-        minimum = math.ceil(definition.instances * definition.upgradeStrategy.minimumHealthCapacity)
-        if definition.resident:
-            minimum = min(minimum, definition.instances - 1)
-
+        minimum = self._compute_minimum(definition)
         others = [other for other in self._agents.list_tasks(task.app) if other is not task]
         trusts_processes = app.is_unprotected and not definition.healthChecks
         left = sum(other.runs if trusts_processes else self._works(other) for other in others)
         # A stop forces a choice at once, and nobody can know which of two versions would have passed its trial.
-        if app.is_stopped and task.age - task.program.listens_after < self._trial_seconds[task.app, task.version]:
-            left = max(left, sum(other.listens for other in others))
+        if app.is_stopped and task.age - task.starts_after < self._trial_seconds[task.app, task.version]:
+            left = max(left, sum(self._is_up(other) for other in others))
         # If two versions were both abandoned during their trials, Marathon cannot know which one would crash later.
         if (task.app, task.version) not in self._tried and task.version != definition.cmd:
-            left = max(left, sum(one.listens if one.version != definition.cmd else self._works(one) for one in others))
+            left = max(
+                left, sum(self._is_up(one) if one.version != definition.cmd else self._works(one) for one in others)
+            )
         if left < minimum:
             self._object(task.app, Invariant.CAPACITY, f"a kill of {task.version} leaves {left} of {minimum}")
 
@@ -161,8 +200,15 @@ class Referee:
         was_unprotected = app.is_unprotected
         self._begin_version(definition, None).is_unprotected = was_unprotected and is_plain
 
+    def check_result(self, definition: App, version: str, instances: int) -> None:
+        """Check that a cancellation has led to the definition that the app had at the timestamp `version`."""
+        expected, result = (self._commands[definition.id, version], instances), (definition.cmd, definition.instances)
+        if result != expected:
+            self._object(definition.id, Invariant.UNDOING, f"the cancellation leads to {result}, not to {expected}")
+
     def check_own_changes(self, definitions: Mapping[str, App]) -> None:
         """Check the definitions that Marathon has changed by itself, which it may do only to roll back."""
+        self._commands |= {(id, definition.version): definition.cmd for id, definition in definitions.items()}
         changed = [id for id, app in self.apps.items() if definitions[id].version != app.definition.version]
         for id in changed:
             app, definition = self.apps[id], definitions[id]
@@ -172,7 +218,10 @@ class Referee:
                 self._object(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
             if definition.instances != app.definition.instances:
                 self._object(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
-            self._check_target(definition)
+            if not app.is_restarted:
+                self._check_target(definition)
+            elif definition.cmd != app.definition.cmd:
+                self._object(id, Invariant.UNDOING, f"the restart of {app.definition.cmd} ends on {definition.cmd}")
         for id in changed:
             self._begin_version(definitions[id], None)
 
@@ -181,13 +230,19 @@ class Referee:
         version = app.definition.cmd
         works = any(task.version == version and self._works(task) for task in self._agents.list_tasks(id))
         if app.definition.instances and not works:
-            self._object(id, Invariant.SUCCESS, f"{version} is reported as successful")
+            self._object(id, Invariant.SUCCESS, f"{version} is reported as working")
 
     def find_unfinished(self) -> BrokenInvariant | None:
         """Return what must still happen if the cluster is left alone, or None."""
         for id, app in self.apps.items():
             version = app.definition.cmd
-            is_failing = app.request and app.definition.instances and not app.request.can_pass(version)
+            if self._count_working(id) < app.owed:
+                return BrokenInvariant(Invariant.SERVING, f"{id}: fewer than {app.owed} instances work")
+
+            never_starts = not (get_program(version).ever_listens or self._is_sound(id) or app.may_ignore_port)
+            is_failing = (
+                app.request and app.definition.instances and (never_starts or not app.request.is_outlasted_by(version))
+            )
             if is_failing and app.must_roll_back and not app.is_forgotten:
                 return BrokenInvariant(Invariant.ROLLBACK, f"{id}: {version} is never rolled back")
 
@@ -196,9 +251,39 @@ class Referee:
                 return BrokenInvariant(Invariant.PROGRESS, f"{id}: {version} never runs on exactly its instances")
         return None
 
+    def is_sound_version(self, id: str, version: str) -> bool:
+        program = get_program(version)
+        return program.is_sound or (program is Program.IGNORES_PORT and version in self.apps[id].proven)
+
+    def _accept(self, id: str) -> None:
+        """Note that the present version needs only its own ports, because the user has taken it as it is."""
+        app = self.apps[id]
+        if not app.definition.healthChecks and get_program(app.definition.cmd) is not Program.CRASHES:
+            app.worked.add(app.definition.cmd)
+            app.is_accepted = True
+
+    def _compute_minimum(self, definition: App) -> int:
+        minimum = math.ceil(definition.instances * definition.upgradeStrategy.minimumHealthCapacity)
+        return min(minimum, definition.instances - 1) if definition.resident or self._agents.slots else minimum
+
+    def _get_probe_seconds(self, id: str) -> int:
+        return max([PROBE_SECONDS, *(check.intervalSeconds for check in self.apps[id].definition.healthChecks)])
+
+    def _count_working(self, id: str) -> int:
+        return sum(map(self._works, self._agents.list_tasks(id)))
+
+    def _runs_alone(self, id: str) -> bool:
+        return all(task.version == self.apps[id].definition.cmd for task in self._agents.list_tasks(id) if task.runs)
+
+    def _is_up(self, task: Task) -> bool:
+        needs_no_port = task.program is Program.PORTLESS or self.apps[task.app].may_ignore_port
+        return task.listens or (task.runs and needs_no_port and task.program is not Program.CRASHES)
+
     def _begin_version(self, definition: App, request: Request | None) -> Expectation:
         before = self.apps[definition.id]
-        app = Expectation(definition, request, is_forgotten=before.is_forgotten, worked=before.worked)
+        app = Expectation(
+            definition, request, is_forgotten=before.is_forgotten, worked=before.worked, proven=before.proven
+        )
         self.apps[definition.id] = app
         return app
 
@@ -209,19 +294,22 @@ class Referee:
             self._object(definition.id, Invariant.ROLLBACK, f"it returns to {definition.cmd}, not to {sorted(worked)}")
 
     def _works(self, task: Task) -> bool:
-        """Return whether the task listens, and will not crash within the time that its release has to wait."""
-        return task.listens and (task.app, task.version) not in self._too_short_lived
+        """Return whether the task is up, and will not crash within the time that its release has to wait."""
+        return self._is_up(task) and (task.app, task.version) not in self._too_short_lived
 
     def _is_tried(self, task: Task) -> bool:
         trial_seconds = self._trial_seconds.get((task.app, task.version), 0)
-        return task.listens and task.age > task.program.listens_after + trial_seconds + PROBE_SECONDS
+        return self._is_up(task) and task.age > task.starts_after + trial_seconds + self._get_probe_seconds(task.app)
 
     def _is_sound(self, id: str) -> bool:
-        return get_program(self.apps[id].definition.cmd).is_sound
+        return self.is_sound_version(id, self.apps[id].definition.cmd)
 
     def _is_settled(self, id: str) -> bool:
-        definition, tasks = self.apps[id].definition, self._agents.list_tasks(id)
-        return len(tasks) == definition.instances and all(t.listens and t.version == definition.cmd for t in tasks)
+        app, tasks = self.apps[id], self._agents.list_tasks(id)
+        is_worker = not get_program(app.definition.cmd).ever_listens and (app.is_accepted or self._is_sound(id))
+        steady = (task for task in tasks if task.version == app.definition.cmd and not task.failures_to_come)
+        working = [task for task in steady if (self._is_up(task) if is_worker else task.listens)]
+        return len(tasks) == len(working) == app.definition.instances
 
     def _list_released_with(self, id: str) -> list[str]:
         return [other for other in APPS if self.apps[other].request == self.apps[id].request]

@@ -59,6 +59,8 @@ def _list_simpler_scenarios(scenario: Scenario) -> Iterator[Scenario]:
     yield from _reset_each_field(scenario)
     yield from (replace(scenario, web=shape) for shape in _reset_each_field(scenario.web))
     yield from (replace(scenario, worker=shape) for shape in _reset_each_field(scenario.worker))
+    for timings in _reset_each_field(scenario.web.timings):
+        yield replace(scenario, web=replace(scenario.web, timings=timings))
     for index, step in enumerate(steps):
         for simpler in _reset_each_field(step):
             yield replace(scenario, steps=(*steps[:index], simpler, *steps[index + 1 :]))

@@ -7,7 +7,7 @@ from random import Random
 
 import msgspec
 
-from tests.unit.marathon.releases.agents import HOSTS, Program
+from tests.unit.marathon.releases.agents import HOSTS, Program, Timings
 
 WEB, WORKER = APPS = ("/web", "/worker")
 PAUSES = (0, 0, 0, 0, 1, 1, 2, 2, 3, 4, 5, 6, 8, 10, 12, 18, 25, 30, 90)
@@ -40,6 +40,7 @@ class Shape(msgspec.Struct, frozen=True, repr_omit_defaults=True):
     depends_on_web: bool = False
     minimum_capacity: float = 1.0
     over_capacity: float = 1.0
+    timings: Timings = Timings()
 
 
 class Step(msgspec.Struct, frozen=True, repr_omit_defaults=True):
@@ -85,6 +86,24 @@ class Kill(Step):
     scale: bool = False
 
 
+class Exit(Step):
+    """Let one of the app's old tasks exit by itself."""
+
+    app: str = WEB
+
+
+class Falter(Step):
+    """Let each healthy task of the app fail as many health checks as its definition allows."""
+
+    app: str = WEB
+
+
+class BreakStarts(Step):
+    """Let all tasks crash that start in the next seconds, as a wrong secret does."""
+
+    seconds: int
+
+
 class Cancel(Step):
     """Undo the app's deployment. With `keep`, only stop it."""
 
@@ -120,32 +139,61 @@ class Scenario(msgspec.Struct, frozen=True, repr_omit_defaults=True):
     steps: tuple[Step, ...]
     web: Shape = Shape()
     worker: Shape = Shape()
+    is_full: bool = False
+    """Whether the apps fill the cluster, while another app waits for room."""
 
 
 def generate_scenario(seed: int) -> Scenario:
     random = Random(seed)
+    is_full = random.random() < 0.15
+    web, worker = (_draw_shape(random, may_depend=may_depend, is_full=is_full) for may_depend in (False, True))
+    pauses = (*PAUSES, web.timings.start, web.timings.stop)
+
     steps: list[Step] = []
     for _ in range(random.randint(8, 20)):
-        steps += (_draw_step(random), Wait(random.choice(PAUSES)))
-    return Scenario(tuple(steps), _draw_shape(random, may_depend=False), _draw_shape(random, may_depend=True))
+        steps += (_draw_step_without_room(random) if is_full else _draw_step(random), Wait(random.choice(pauses)))
+    return Scenario(tuple(steps), web, worker, is_full)
 
 
-def _draw_shape(random: Random, *, may_depend: bool) -> Shape:
+def _draw_shape(random: Random, *, may_depend: bool, is_full: bool) -> Shape:
+    has_health_check = random.random() < 0.45
     return Shape(
-        instances=random.choice((1, 2, 2, 3)),
-        first=random.choice((Program.WORKS, Program.SLOW)),
-        has_health_check=random.random() < 0.4,
-        has_volume=random.random() < 0.25,
+        instances=random.choice((2, 3) if is_full else (1, 2, 2, 3)),
+        first=random.choices((Program.WORKS, Program.SLOW, Program.PORTLESS, Program.IGNORES_PORT), (5, 4, 1, 1))[0],
+        has_health_check=has_health_check,
+        has_volume=not is_full and random.random() < 0.25,
         depends_on_web=may_depend and random.random() < 0.6,
         minimum_capacity=random.choice((1.0, 1.0, 1.0, 0.5, 0.0)),
-        over_capacity=random.choice((1.0, 1.0, 0.0)),
+        over_capacity=1.0 if is_full else random.choice((1.0, 1.0, 0.0)),
+        timings=Timings(
+            start=_draw_seconds(random, 900 if has_health_check else 60),
+            stop=_draw_seconds(random, 900),
+            spare_grace=random.choice((1, 10, 140)),
+            interval=random.choice((2, 3, 5, 10, 30, 60)),
+            max_failures=random.choice((0, 1, 2, 3, 3, 5)),
+        ),
     )
+
+
+def _draw_seconds(random: Random, longest: int) -> int:
+    """Return a time from 2 seconds to `longest`. Each order of magnitude is equally likely."""
+    return round(2 * (longest / 2) ** random.random())
+
+
+def _draw_step_without_room(random: Random) -> Step:
+    """Return a step that needs no further room, and after which an app is entitled to the room that it had."""
+    app, force = random.choice(APPS), random.random() < 0.5
+    web, worker = random.choices((Program.WORKS, Program.SLOW, Program.HANGS, Program.CRASHES), k=2)
+    releases = (Apply(web, force=force), Apply(web, worker, force=force), Restart(app))
+    return random.choice((*releases, Cancel(app), Falter(app), Elect(), LoseClients()))
 
 
 def _draw_step(random: Random) -> Step:
     app = random.choice((WEB, WEB, WORKER))
-    web, worker = random.choices(list(Program), k=2)
+    web, worker = random.choices(list(Program), (3, 4, 3, 3, 3, 1, 1), k=2)
     (sender,) = random.choices(list(Sender), (5, 3, 1, 1))
+    if web is Program.IGNORES_PORT:
+        sender = Sender.PLAIN
     force, stable = random.random() < 0.8, random.choice((5, 5, 30))
 
     weights = {
@@ -157,6 +205,8 @@ def _draw_step(random: Random) -> Step:
         Scale(random.randrange(5), app, force): 4,
         Kill(app, scale=random.random() < 0.3): 3,
         Cancel(app, keep=random.random() < 0.5, is_plain=random.random() < 0.5): 5,
+        Exit(app): 3,
+        Falter(app): 4,
         Drain(random.choice(HOSTS)): 2,
         LoseClients(): 2,
         Elect(random.choice((1, 10, 100))): 5,

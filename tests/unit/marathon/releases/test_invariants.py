@@ -13,14 +13,19 @@ import pytest
 
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
-from tests.unit.marathon.releases.agents import Program
+from tests.unit.marathon.releases.agents import Program, Timings
 from tests.unit.marathon.releases.shrinking import describe_failure, find_broken_invariant, shrink
 from tests.unit.marathon.releases.steps import (
     Apply,
+    BreakStarts,
     Cancel,
     Elect,
+    Exit,
+    Falter,
     Kill,
     LoseClients,
+    Restart,
+    RollBack,
     Scale,
     Scenario,
     Sender,
@@ -29,7 +34,7 @@ from tests.unit.marathon.releases.steps import (
     generate_scenario,
 )
 
-WORKS, SLOW, HANGS, CRASHES, CRASHES_LATE = Program
+WORKS, SLOW, HANGS, CRASHES, CRASHES_LATE, PORTLESS, IGNORES_PORT = Program
 WAITING, NO_WAIT, EARLIER_CLIENT, PLAIN = Sender
 
 BATCHES = limit_cases(10)
@@ -43,6 +48,39 @@ FORCED_WORKER = (Apply(SLOW, WORKS), Wait(8), Apply(worker=WORKS, force=True))
 LOST_RECORD = (Elect(is_earlier=True), Kill(), Wait(4), Elect())
 
 NAMED = {
+    "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
+    "new instances fail health checks during their trial": Scenario(
+        (Apply(WORKS, stable=30), Wait(10), Falter()),
+        Shape(has_health_check=True, timings=Timings(start=2, interval=20, max_failures=5)),
+    ),
+    "a release is overridden while the old instances fail health checks": Scenario(
+        (Apply(CRASHES_LATE, stable=30), Falter(), Wait(5), Apply(SLOW, force=True)), CHECKED
+    ),
+    "a version starts late in its grace period": Scenario(
+        (Apply(SLOW),), Shape(has_health_check=True, timings=Timings(start=100, spare_grace=140, interval=2))
+    ),
+    "an old worker finishes a long job": Scenario((Apply(WORKS),), Shape(first=SLOW, timings=Timings(stop=650))),
+    "an old instance exits during a stuck release": Scenario(
+        (Wait(35), Apply(CRASHES, sender=NO_WAIT), Wait(20), Exit())
+    ),
+    "a version that has ceased to listen is restarted": Scenario(
+        (Apply(IGNORES_PORT, sender=PLAIN), Wait(120), Restart())
+    ),
+    "a stuck release is restarted": Scenario((*STUCK_RELEASE, Restart(force=True), Wait(60))),
+    "a version that has begun to listen is rolled back": Scenario(
+        (Wait(35), Apply(WORKS), Wait(30), RollBack()), Shape(first=IGNORES_PORT)
+    ),
+    "a kept release is scaled, and that is cancelled": Scenario(
+        (*STUCK_RELEASE, Cancel(keep=True), Scale(4), Cancel())
+    ),
+    "a rollback is cancelled": Scenario(
+        (Apply(CRASHES, sender=PLAIN), Cancel(is_plain=True), Cancel(), Apply(HANGS, force=True)),
+        Shape(minimum_capacity=0.5),
+    ),
+    "the restored version crashes too": Scenario(
+        (BreakStarts(40), Apply(CRASHES)), Shape(first=PORTLESS, minimum_capacity=0.0)
+    ),
+    "another app waits for the room": Scenario((Apply(WORKS), Wait(40), Apply(CRASHES)), is_full=True),
     "two bad releases": Scenario((*STUCK_RELEASE, Apply(CRASHES, force=True))),
     "two bad releases with a health check": Scenario((*STUCK_RELEASE, Apply(CRASHES, force=True)), CHECKED),
     "a stuck release is scaled and cancelled": Scenario((*STUCK_RELEASE, Scale(3, force=True), Cancel())),
