@@ -332,10 +332,12 @@ class MarathonClient:
         """Kill an instance of a pod. The instance keeps its reservations, and is started again."""
         self._send_request("DELETE", f"/v2/pods{_quote_id(id)}::instances/{quote(instance)}")
 
-    def update_pod(self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None) -> Deployment:
-        return self._request_change(
-            "PUT", f"/v2/pods{_quote_id(definition['id'])}", definition, {"force": force}, check
-        )
+    def update_pod(
+        self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None, image_of: str | None = None
+    ) -> Deployment:
+        """Replace a pod's definition. For a rollback, `image_of` is the earlier version."""
+        query: dict[str, str | bool] = {"force": force, "imageOf": image_of} if image_of else {"force": force}
+        return self._request_change("PUT", f"/v2/pods{_quote_id(definition['id'])}", definition, query, check)
 
     def remove_pod_instances(self, id: str, instances: Sequence[str]) -> None:
         """Kill and forget instances of a pod, with their reservations. New ones replace them."""

@@ -21,18 +21,13 @@ from mesosctl.clients.state import AppState, Instance, build_states
 from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
-from mesosctl.shared.marathon_model.own_labels import SUSPENDED
+from mesosctl.shared.marathon_model.own_labels import RESTARTED, SUSPENDED
 
 if TYPE_CHECKING:
     from mesosctl.definitions.files import Definition
 
 MAX_SINGLE_LOOKUPS = 10
 """The most apps or pods that are fetched with a request each. More than these are picked from one listing."""
-RESTARTED = "MESOSCTL_RESTARTED_AT"
-"""The label that mesosctl sets to restart a pod.
-
-Marathon has no call that restarts a pod, but it replaces the instances when a label changes.
-"""
 OWN_LABELS = (RESTARTED, SUSPENDED, KEPT_VOLUMES)
 """The labels in which mesosctl keeps state of its own.
 
@@ -253,7 +248,9 @@ def update(
     if is_pod(spec):
         # A pod has no partial update, so the fields that stay must be sent too.
         kept_fields = {} if replaces_definition else definition_of(spec)
-        return marathon.update_pod({**kept_fields, **fields, "id": spec["id"]}, force=force, check=check)
+        return marathon.update_pod(
+            {**kept_fields, **fields, "id": spec["id"]}, force=force, check=check, image_of=image_of
+        )
     return marathon.update(
         spec["id"], fields, force=force, replaces_definition=replaces_definition, check=check, image_of=image_of
     )

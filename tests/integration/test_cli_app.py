@@ -183,15 +183,41 @@ def test_update_rolls_back_on_request_and_wait_never_does(cli: Cli) -> None:
 
     assert "--rollback has no effect" in cli(*crash, "--no-wait", "--rollback")
     (deployment,) = cli.get("/v2/deployments")
+    unchanged = sleeper("worker", cmd="exit 3", backoffSeconds=0)
+    assert deployment["id"] in cli("apply", "-", "--no-wait", "-o", "json", given=unchanged)
     told = cli("wait", "worker", deployment["id"], "-o", "json", code=ExitCode.FAILED)
     document, _ = json.JSONDecoder().raw_decode(told)
     assert document["apps"][0]["deployment"] == deployment["id"]
     assert document["apps"][0]["failure"].startswith("keeps failing")
     assert task["id"] in [each["id"] for each in cli.get("/v2/apps/worker/tasks")["tasks"]]
 
-    told = cli("kill", "worker", task["id"], code=ExitCode.FAILED)
-    assert "the replacement will run the new version, which does not work" in told
-    assert "/worker keeps failing" in told
+    assert "its release is unfinished" in cli("kill", "worker", task["id"], "--no-wait")
+    cli.marathon.until(
+        lambda: any(
+            each["version"] == task["version"] and each["id"] != task["id"]
+            for each in cli.get("/v2/apps/worker/tasks")["tasks"]
+        )
+    )
+
+    assert f"to version {task['version']} with 1 instance," in cli("cancel", "worker", "--no-wait")
+    assert "/worker is ready" in cli("wait", "worker")
+    assert "/worker: the release" in cli("wait", "worker", "--release", deployment["id"], code=ExitCode.FAILED)
+    assert "no record of a deployment" in cli("wait", "worker", "--release", "unknown", code=ExitCode.FAILED)
+
+
+def test_no_command_reports_a_rollback_to_a_version_that_crashes(cli: Cli) -> None:
+    broken, stop_first = cli.folder / "database-is-down", {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}
+    good = sleeper("both", cmd=f"test ! -e {broken} && sleep 1000", backoffSeconds=0, upgradeStrategy=stop_first)
+    told = cli("run", "-", "--stable", "0", "-o", "json", given=good)
+    first = json.JSONDecoder().raw_decode(told)[0]["apps"][0]["deployment"]
+    cli("wait", "both", "--release", first, "--stable", "0")
+
+    broken.touch()
+    cli.marathon.request("PUT", "/v2/apps/both?stableSeconds=5", {"cpus": 900}, **LOGIN)
+    assert "replaced by another change" in cli("wait", "both", "--release", first, code=ExitCode.FAILED)
+    assert "the restored version does not work either" in cli("cancel", "both", code=ExitCode.FAILED)
+    assert "is already being rolled back" in cli("rollback", "both", code=ExitCode.FAILED)
+    cli("destroy", "both", "--yes", "--force")
 
 
 def test_a_rollback_warns_if_the_restored_version_has_crashed(cli: Cli) -> None:
@@ -284,6 +310,10 @@ def test_every_rollback_of_a_failing_release_keeps_the_working_instances_and_the
 
     release(cmd="exit 3", instances=2)
     assert "/again is rolled back: 2 of 2 running" in cli("rollback", "again", "--stable", "0")
+
+    release(cmd="exit 4", backoffSeconds=0)
+    assert "/again keeps failing" in cli("scale", "again", "1", "--force", code=ExitCode.FAILED)
+    cli("cancel", "again", "--no-wait")
 
 
 def test_errors_name_their_fields(cli: Cli) -> None:

@@ -229,9 +229,17 @@ class UpdateView(AppsView[UpdatePlan]):
 @click.command(short_help="Wait until apps are deployed.")
 @with_output_document("app wait")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
+@click.option(
+    "--release",
+    metavar="DEPLOYMENT",
+    help="The id of the deployment that began the release. Fail if it has been undone or replaced, even before this "
+    "command started.",
+)
 @stable_option
 @waiting_options
-def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
+def wait(
+    ids: tuple[str, ...], release: str | None, options: WaitOptions, quiet: bool, connection: ClusterConnection
+) -> ExitCode:
     """Wait until apps are deployed.
 
     An app is deployed when all its instances pass their health checks, if it has any, and have kept running for the
@@ -244,7 +252,8 @@ def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: Cl
     Example:
       mesosctl app wait web worker --timeout 120
     """
+    operation = AwaitApps(names=ids, release=release, options=options)
     view = AppsView[AppsPlan](quiet=quiet)
     # The user's --quiet goes to the view. The `quiet=True` below has a different purpose: it omits the line that names
     # the cluster. Only commands that change something need that line.
-    return perform_on_marathon(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)
+    return perform_on_marathon(operation, view, connection, dry_run=False, quiet=True)

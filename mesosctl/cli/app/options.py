@@ -56,7 +56,8 @@ _timeout_option: Callable[[Any], Any] = click.option(
     show_default=True,
     metavar="SECONDS",
     callback=mark_default_timeout,
-    help="How long to wait for the deployment. The default starts over while a download makes progress.",
+    help="How long to wait for the deployment. The default does not count downloads, or the time that the "
+    "definition gives instances to start and stop.",
 )
 _wait_option = click.option(
     "--wait/--no-wait", default=True, show_default=True, help="Wait until the deployment is complete."

@@ -27,9 +27,10 @@ from mesosctl.operations.apps.events import AppsOutcome
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.rollback import AppRollbackPlan, CancelDeployment, CancelPlan, RollBackApp
 from mesosctl.operations.apps.tracking import WaitOptions
+from mesosctl.support.text import plural
 
 _EFFECTS_OF_CANCELLING = {
-    ChangeKind.ROLLBACK: "be rolled back, and keep its old instances that still run",
+    ChangeKind.ROLLBACK: "be rolled back{target}, and keep its old instances that still run",
     ChangeKind.CANCEL: "keep the new definition; old instances will run until they exit or are restarted",
     ChangeKind.DESTROY: "be destroyed, because this deployment created it",
 }
@@ -62,7 +63,8 @@ def rollback(
     """Roll an app back to its previous version.
 
     The app or pod keeps its current number of instances. If it is being deployed, the rollback replaces that
-    deployment. The command watches the new instances as `app apply` does.
+    deployment. If it is being rolled back already, the command follows that rollback. It watches the new instances as
+    `app apply` does.
 
     Scaling and restarting do not count as versions. Nor does a deployment that never finished, or that failed and was
     undone. To choose a version yourself, look it up with `mesosctl app history` and pass it to --to.
@@ -78,6 +80,9 @@ def rollback(
 class AppRollbackView(AppsView[AppRollbackPlan]):
     def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
         """Print the version that the app returns to, the diff and the consequences."""
+        if plan.running:
+            echo(f"{change.id} is already being rolled back to version {plan.version}", escape=True)
+            return False
         if not plan.pending:
             echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
@@ -147,7 +152,9 @@ class CancelView(AppsView[CancelPlan]):
         super().show_plan(plan, dry_run=dry_run)
 
     def show_change(self, plan: CancelPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        echo(f"{change.id} {will(dry_run)} {_EFFECTS_OF_CANCELLING[change.kind]}", escape=True)
+        version, count = plan.targets.get(change.id, ("", 0))
+        target = f" to version {version} with {plural(count, 'instance')}" if version else ""
+        echo(f"{change.id} {will(dry_run)} {_EFFECTS_OF_CANCELLING[change.kind].format(target=target)}", escape=True)
         return False
 
     def show_outcome(self, plan: CancelPlan, outcome: AppsOutcome) -> None:

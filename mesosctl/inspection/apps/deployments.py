@@ -50,7 +50,9 @@ def list_unfinished_releases(apps: Iterable[AppState]) -> list[Deployment]:
         is_stopped_halfway = (
             release.state == ReleaseState.STOPPED and app.running < app.desired_instances and app.outdated
         )
-        if release.state in (ReleaseState.DEPLOYING, ReleaseState.FAILED) or is_stopped_halfway:
+        if release.state in (ReleaseState.DEPLOYING, ReleaseState.FAILED) or (
+            is_stopped_halfway and not app.deployments
+        ):
             unfinished[release.id] = Deployment(release.id, release.version)
     return list(unfinished.values())
 

@@ -115,8 +115,10 @@ class VersionHistory:
         diagnosis = present.answer.diagnosis
         self.last_good = diagnosis.last_good if diagnosis else ""
         """The last version that worked, or "" if Marathon does not know it."""
+        self._previous_good = diagnosis.previous_good if diagnosis else ""
         release = diagnosis.release if diagnosis else None
         self.unfinished_release = release if release and release.state in _UNFINISHED else None
+        self.running_rollback = release if release and release.state == ReleaseState.ROLLING_BACK else None
 
         self.failed = self._find_versions_with_events(*_FAILURES)
         """The versions whose instances have crashed or were unhealthy, or whose deployment was cancelled."""
@@ -242,11 +244,20 @@ class VersionHistory:
         failed = (name for name in self.names if name >= version and name in self.failed)
         return any(self.have_same_definition(name, version) for name in failed)
 
+    def is_in_place(self, version: str) -> bool:
+        """Return whether the app still has the definition of `version`, and the next change did not roll it back."""
+        if version not in self.names or not self.have_same_definition(version, self.names[0]):
+            return False
+        successor = min((name for name in self.names if name > version), default="")
+        return successor not in self._find_versions_with_events("rolled-back")
+
     def was_undone(self, version: str) -> bool:
-        """Return whether the app has gone back from `version` to the definition that it had just before."""
+        """Return whether the app has gone back from `version` to the definition before it, ignoring failed ones."""
         for name in self.names:
             if name < version and not self.have_same_definition(name, version):
-                return _is_same_except_instances(self._present, self.fetch_definition(name))
+                is_present = _is_same_except_instances(self._present, self.fetch_definition(name))
+                if is_present or name not in self.failed:
+                    return is_present
         return False
 
     def _iterate_finished_versions(self) -> Iterator[tuple[str, Spec]]:
@@ -256,7 +267,14 @@ class VersionHistory:
         definition still has them. That alone must not make the older definitions count as different from the present
         definition. So the same volumes are added to each older definition that is yielded.
         """
-        cancelled = self._find_versions_with_events("cancelled")
+        # A version that was kept with `app cancel --keep` may have become good afterwards.
+        cancelled = self._find_versions_with_events("cancelled") - {self._previous_good}
+        # Scaling an unfinished release to 0 always succeeds, but does not show that its definition works.
+        scaled = self._find_versions_with_events("scaled")
+        for name, earlier in pairwise(self.names):
+            if name in scaled and earlier in cancelled - scaled and not specs.instances_of(self.fetch_definition(name)):
+                cancelled.add(name)
+
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
 

@@ -92,6 +92,8 @@ class FailureDetector:
         self._is_resumed = is_resumed
         self._clock = clock
         self._began = clock()
+        self._earlier_crashes: dict[str, str] = {}
+        """The time of each app's last crash before the wait began."""
         self._observer = SymptomObserver(definitions, clock)
 
     def check(self, snapshot: Snapshot) -> dict[str, float]:
@@ -118,10 +120,15 @@ class FailureDetector:
             if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
+            # An app that runs may have been repaired, so only another crash shows that it still fails.
+            crash = app.crash_symptom
+            earlier_crash = self._earlier_crashes.setdefault(id, crash.at if crash else "")
+            if self._is_resumed and app.ready and crash and crash.at == earlier_crash:
+                symptoms = tuple(symptom for symptom in symptoms if symptom is not crash)
             if self._only_crashes:
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind == SymptomKind.CRASHES)
 
-            grace = find_longest_grace(self._definitions.get(id, {}))
+            grace = find_longest_grace(self._definitions.get(id, app.spec))
             failure = find_release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace)
             awaits_verdict = id in snapshot.releases and snapshot.releases[id].state == ReleaseState.DEPLOYING
             if failure and not awaits_verdict:

@@ -12,9 +12,9 @@ from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.inspection.apps.earlier_marathons import PortsBeforeRelease
-from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort, Availability, PortState
-from mesosctl.shared.marathon_model.answers.release import find_release_failure
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS, PATIENCE
 from mesosctl.transport import TransportError
 
 _UNKNOWN_PORT = AppPort(index=0, state=PortState.PENDING)
@@ -100,8 +100,10 @@ class NewInstancePorts:
         """Ask Marathon about the app's new instances. At the last poll, only `closed` and `crashes` still count."""
         self._awaited, self.standbys, self.closed, self.crashes = [], [], [], []
 
-        # A program may open its port just before each crash. Scaling down is a success even then.
-        if (crashes := app.crash_symptom) and app.desired_instances >= self._earlier_count:
+        # A program may open its port just before each crash. Scaling down is a success even then, unless it has
+        # taken over a release that cannot replace its old instances.
+        is_held_up = app.waits_for == WaitsFor.CRASHES and app.outdated
+        if (crashes := app.crash_symptom) and (app.desired_instances >= self._earlier_count or is_held_up):
             if crashes.at > self._earlier_crash_time and not (app.release and app.release.may_roll_back):
                 self.crashes.append(crashes)
             is_young = any(instance.uptime < _CRASH_WATCH_SECONDS for instance in app.instances)
@@ -119,7 +121,7 @@ class NewInstancePorts:
                 continue
             if instance.symptom and instance.may_be_standby:
                 self.standbys.append(instance.symptom)
-                is_awaited = not (is_last_poll or find_release_failure([instance.symptom]))
+                is_awaited = not is_last_poll and instance.symptom.seconds < LISTEN_SECONDS + PATIENCE
             elif instance.symptom:
                 self.closed.append(instance.symptom)
                 is_awaited = True

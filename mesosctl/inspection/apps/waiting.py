@@ -22,6 +22,7 @@ from mesosctl.inspection.apps.causes.cause import Cause
 from mesosctl.inspection.apps.download_watch import DownloadWatch
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort
+from mesosctl.shared.marathon_model.answers.release import MAX_EXTENSION_SECONDS
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.refused_logins import raise_if_refused
@@ -59,6 +60,7 @@ class Snapshot:
     """Why Marathon did not respond, or "" if it did. After an outage, the other fields have the last known state."""
     seconds_left: float = math.inf
     """The time until the wait times out."""
+    is_timeout_paused: bool = False
     releases: Mapping[str, ReleaseStatus] = field(default_factory=dict)
     """Marathon's record of the awaited release, by app id. An app is missing if the leader does not judge it."""
     replaced: tuple[str, ...] = ()
@@ -74,6 +76,16 @@ class Snapshot:
     def undone(self) -> list[str]:
         """The apps whose awaited release Marathon is rolling back, or has rolled back."""
         return [id for id in self.releases if self.apps[id].is_release_undone]
+
+    @property
+    def is_rolling_back(self) -> bool:
+        """Whether Marathon has yet to see a restored version work."""
+        return any(app.release and app.release.state == ReleaseState.ROLLING_BACK for app in self.apps.values())
+
+    @property
+    def is_within_declared_time(self) -> bool:
+        diagnoses = () if self.outage else (app.diagnosis for app in self.apps.values())
+        return any(diagnosis and diagnosis.within_declared_time for diagnosis in diagnoses)
 
     @property
     def tasks(self) -> set[str]:
@@ -171,6 +183,8 @@ class WaitGoal:
     """Whether the time for which the tasks ran before the wait began counts towards `stable_seconds`."""
     is_patient: bool = False
     """Whether to wait until the timeout for apps that are unready after their deployments have finished."""
+    awaits_rollback: bool = False
+    """Whether to wait until Marathon has seen the versions work that it is restoring."""
     killed_tasks: Collection[str] = ()
     """Task ids. Wait until all these tasks have been replaced."""
     list_unserved_urls: Callable[[AppState], Sequence[AppUrl]] = field(default=lambda app: ())
@@ -198,7 +212,8 @@ def watch_deployments(
     """Yield a snapshot of these apps and pods at each poll, until their deployments finish and `goal` is reached.
 
     If `deployments` is empty, any deployment that affects the apps is awaited. If Marathon does not respond, the
-    polling continues. A `DefaultTimeout` starts over whenever a download makes progress.
+    polling continues. A `DefaultTimeout` starts over whenever a download makes progress, and pauses while instances
+    start or stop within their declared times.
 
     Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
     Raises DeploymentReplaced if another change has replaced the deployments, and MarathonError if a request is refused.
@@ -207,18 +222,24 @@ def watch_deployments(
     deadline = clock() + timeout
     ready_stopwatch, unready_stopwatch = _Stopwatch(clock), _Stopwatch(clock)
     downloads = DownloadWatch()
+    polled_at, extends_until = clock(), clock() + MAX_EXTENSION_SECONDS
 
     while True:
         snapshot = poller.take_snapshot()
+        is_paused = isinstance(timeout, DefaultTimeout) and snapshot.is_within_declared_time and clock() < extends_until
         if isinstance(timeout, DefaultTimeout) and downloads.has_advanced(snapshot.apps.values()):
             deadline = clock() + timeout
-        seconds_left = deadline - clock()
-        yield replace(snapshot, seconds_left=seconds_left)
+        elif is_paused:
+            deadline += clock() - polled_at
+        polled_at = clock()
+        seconds_left = deadline - polled_at
+        yield replace(snapshot, seconds_left=seconds_left, is_timeout_paused=is_paused)
 
         has_ended = not snapshot.outage and not poller.is_deploying
         if has_ended:
             poller.check_not_replaced(snapshot)
-        is_ready = has_ended and _has_reached_state(snapshot, ids, goal)
+        awaits_rollback = goal.awaits_rollback and snapshot.is_rolling_back
+        is_ready = has_ended and not awaits_rollback and _has_reached_state(snapshot, ids, goal)
 
         # The time for which Marathon keeps the old instances counts too, so that nobody waits for it twice.
         is_up = is_ready or (not snapshot.outage and all(map(_has_all_new_instances, snapshot.apps.values())))
@@ -226,7 +247,7 @@ def watch_deployments(
         # Measure for how long the same set of tasks has been ready, so that a replaced task starts the time over. Also
         # measure for how long the apps have been unready since the deployments ended.
         ready_seconds = ready_stopwatch.measure(snapshot.new_tasks if is_up else None)
-        unready_seconds = unready_stopwatch.measure(True if has_ended and not is_ready else None)
+        unready_seconds = unready_stopwatch.measure(True if has_ended and not (is_ready or awaits_rollback) else None)
 
         # A release whose new instances are all up may finish its trial, because the old ones stop only afterwards.
         is_on_trial = bool(snapshot.releases) and is_up and not (is_ready or goal.is_patient)
@@ -343,6 +364,10 @@ class _Poller:
 
         awaited_ids = {deployment.id for deployment in self._deployments}
         releases = {id: app.release for id, app in apps.items() if app.release and app.release.id in awaited_ids}
+        # Cancelling a plain deployment begins a release that is a rollback from the start. Nobody has undone that one.
+        releases = {
+            id: one for id, one in releases.items() if not (apps[id].is_release_undone and one.deployment == one.id)
+        }
         # Scaling gives an app a new version and a new deployment, but its release continues.
         for id, app in apps.items():
             if app.release and app.release.id in self._followed_releases:

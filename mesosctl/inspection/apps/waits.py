@@ -46,7 +46,8 @@ def describe_waits(snapshot: Snapshot, goal: WaitGoal, seconds_until_failure: Ma
 
     waits = {}
     for id, app in snapshot.apps.items():
-        seconds_left = min(snapshot.seconds_left, seconds_until_failure.get(id, snapshot.seconds_left))
+        until_timeout = math.inf if snapshot.is_timeout_paused else snapshot.seconds_left
+        seconds_left = min(until_timeout, seconds_until_failure.get(id, math.inf))
         if goal.until_destroyed:
             waits[id] = Wait(reason="waiting for its instances to stop", seconds_left=seconds_left, is_routine=True)
         elif problem := _describe_problem(snapshot, app, goal):

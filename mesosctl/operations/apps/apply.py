@@ -127,6 +127,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         release.deploy()
         if self.options.wait:
             release.await_unchanged(Reached.READY)
+        else:
+            release.announce_unfinished()
 
         if plan.jobs:
             self._make_jobs_operation().apply(plan.jobs, connection, emit)

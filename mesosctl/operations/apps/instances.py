@@ -14,6 +14,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.details import list_version_names
+from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import DeploymentReplaced, fetch_app_states
@@ -65,10 +66,13 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
 
 def _warn_of_failing_version(connection: ClusterConnection, app: AppState, instance: Instance) -> tuple[str, ...]:
-    """Return a warning if an old instance would be replaced by a version that does not work so far."""
+    """Return a warning if an old instance is killed while the new version does not work."""
     if not (instance.outdated and app.diagnosis and app.diagnosis.symptoms):
         return ()
-    problem = f"the replacement will run the new version, which does not work ({app.diagnosis.symptoms[0].reason})"
+    reason = app.diagnosis.symptoms[0].reason
+    problem = f"the replacement will run the new version, which does not work ({reason})"
+    if app.release and app.deployments and not app.is_resident:
+        problem = f"its release is unfinished, and the new version does not work ({reason})"
     return (f"{app.id}: {problem}; to return to the old one, run: {connection.format_command(f'rollback {app.id}')}",)
 
 
@@ -92,6 +96,8 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
 
     names: Sequence[str]
     options: WaitOptions
+    release: str | None = None
+    """The id of a deployment whose versions the apps must still have."""
 
     def plan(self, connection: ClusterConnection) -> AppsPlan:
         ids = dict.fromkeys(id for name in self.names for id in _resolve_ids(connection, name))
@@ -102,6 +108,8 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         ids = [change.id for change in plan.changes]
         tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=ids)
         running = _find_deployments(connection.marathon, ids, emit)
+        if self.release is not None:
+            _require_release_in_place(connection, ids, self.release)
 
         try:
             tracker.await_others_release(ids, running, f"wait for {', '.join(ids)}")
@@ -117,6 +125,8 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
                 undo = "rollback" if len(list_version_names(connection, error.id)) > 1 else "destroy"
             command = connection.format_command(f"{undo} {error.id}")
             advice = f"nothing was rolled back; to undo the last change, run: {command}"
+            if tracker.last.apps[error.id].is_release_undone:
+                advice = "this is the restored version. If you have just repaired it, wait again in a minute"
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, advice)))) from None
 
         tracker.report(ids, Reached.READY)
@@ -124,6 +134,30 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             if setback := deployments.describe_setback(app):
                 emit(Advice(text=f"warning: {id}: {setback}"))
         return tracker.conclude()
+
+
+def _require_release_in_place(connection: ClusterConnection, ids: Sequence[str], deployment: str) -> None:
+    """Raise MesosctlError unless the deployment has changed some of these apps, and they still have its versions."""
+    running = deployments.find_by_name(connection.marathon, deployment)
+    is_known = running is not None and running.id == deployment and not set(ids).isdisjoint(running.affected)
+
+    for id, app in fetch_app_states(connection.marathon, ids).items():
+        if app.release and app.release.id == deployment:
+            is_known, is_in_place = True, not app.is_release_undone
+            setback = deployments.describe_setback(app) or f"the release {deployment} was cancelled"
+        else:
+            history = VersionHistory(connection.marathon, find_app_or_pod(connection, id))
+            version = next((one.answer.version for one in history.events if one.answer.deployment == deployment), None)
+            is_known, is_in_place = is_known or bool(version), not version or history.is_in_place(version)
+            setback = f"the release {deployment} was undone, or replaced by another change"
+        if not is_in_place:
+            raise MesosctlError(f"{id}: {setback}", fix=f"see: {connection.format_command(f'history {id}')}")
+
+    if not is_known:
+        raise MesosctlError(
+            f"Marathon has no record of a deployment {deployment} of {', '.join(ids)}",
+            fix="pass the id that the command with --no-wait has printed. Apache Marathon knows it only while it runs",
+        )
 
 
 def _resolve_ids(connection: ClusterConnection, name: str) -> list[str]:

@@ -119,6 +119,13 @@ class AppsRelease:
             self._advise_after_interrupt()
             raise
 
+    def announce_unfinished(self) -> None:
+        """Report the unfinished releases of the unchanged apps, so that a repeated pipeline step gets the same id."""
+        ids = [change.id for change in self._plan.select_changes(ChangeKind.NONE)]
+        for id, app in waiting.fetch_app_states(self._connection.marathon, ids).items():
+            for release in list_unfinished_releases([app]):
+                self._emit(DeploymentSent(deployment=release.id, ids=(id,)))
+
     def await_unchanged(self, target_state: Reached, *, reports_working_apps: bool = False) -> None:
         """Wait for the unchanged apps that are not working yet, and report them.
 
@@ -300,7 +307,7 @@ class AppsRelease:
             id for id in rollback_results if rollback_results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)
         ]:
             definitions = {change.id: change.before for change in self._plan.released}
-            self.tracker.await_rollback(remaining, rollback_deployments, definitions, WaitGoal())
+            self.tracker.await_rollback(remaining, rollback_deployments, definitions)
             reports = self.tracker.make_rollback_reports()
 
         if destroyed := [id for id in rollback_results if rollback_results[id] is RollbackResult.DESTROYED]:
@@ -351,7 +358,7 @@ def follow_automatic_rollback(tracker: DeploymentTracker, cause: DeploymentError
     tracker.emit(RollbackBegan(results=dict.fromkeys(ids, RollbackResult.RESTORED)))
 
     try:
-        tracker.await_rollback(ids, tracker.list_automatic_rollbacks(), {}, WaitGoal())
+        tracker.await_rollback(ids, tracker.list_automatic_rollbacks(), {})
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
         return make_failed_rollback_error(tracker.connection, cause, error, ())

@@ -16,9 +16,10 @@ from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed, has_unservable_labels
 from mesosctl.inspection.apps.lookup import find_app_or_pod
-from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal, fetch_app_states
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, fetch_app_states
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.earlier_builds import return_to_build
 from mesosctl.operations.apps.events import (
@@ -114,10 +115,23 @@ class RestartApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         try:
             title = f"restart {id}"
             tracker.follow_release(target.spec, deployment, title, Reached.RESTARTED, starts_new_code=has_instances)
+        except KeyboardInterrupt:
+            for secret in secret_undo.report_as_kept():
+                emit(Advice(text=f"Marathon does not roll secrets back: {secret.text}"))
+            raise
         except DeploymentError as error:
             # If another deployment has replaced ours, a rollback would undo someone else's change.
             if isinstance(error, DeploymentReplaced) or not self.rolls_back:
                 raise
+            release = tracker.last.releases.get(id)
+            if release and release.rollback_version and not (release.rolls_back or tracker.last.undone):
+                history = VersionHistory(marathon, target)
+                if not history.have_same_definition(release.rollback_version, release.version):
+                    kept = [secret.text for secret in secret_undo.report_as_kept()]
+                    raise MesosctlError(
+                        "\n  ".join([error.what, f"{id} keeps its definition, whose release never succeeded", *kept]),
+                        fix=f"to return to the last good version, run: {connection.format_command(f'rollback {id}')}",
+                    ) from None
             change = SpecChange(id=id, kind=ChangeKind.RESTART, before=target.spec)
             raise _roll_back_restart(change, secret_undo, tracker, deployment, error) from None
         return tracker.conclude()
@@ -164,10 +178,7 @@ def _roll_back_restart(
         rollback = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if rollback else {}, secrets=secrets))
         if rollback:
-            # If secrets were involved, the instances must also keep running for `options.stable` seconds, to show that
-            # the crashes have stopped.
-            goal = WaitGoal(stable_seconds=tracker.options.stable if secrets else 0.0)
-            tracker.await_rollback([change.id], [rollback], {change.id: change.before}, goal)
+            tracker.await_rollback([change.id], [rollback], {change.id: change.before})
     except KeyboardInterrupt:
         # The command ends without its error, which is the only place that says why the restart has failed.
         tracker.emit(Advice(text=f"\n{cause.what}"))

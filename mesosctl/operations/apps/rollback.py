@@ -6,9 +6,9 @@ progress, and normally undoes it. Each operation has a `plan`, which only reads,
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
@@ -21,6 +21,7 @@ from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import add_kept_volumes, describe_kept_volumes
 from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
+from mesosctl.inspection.apps.waiting import fetch_app_states
 from mesosctl.operations.apps.admission import list_known_unserved, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.earlier_builds import had_other_build, list_earlier_builds
@@ -43,6 +44,8 @@ class AppRollbackPlan(AppsPlan):
     Cancelling is better than a new deployment, because it keeps the old instances that still run.
     """
     force: bool = False
+    running: Deployment | None = None
+    """The rollback that Marathon is carrying out already. The command only follows it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -68,6 +71,14 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         """
         present = find_app_or_pod(connection, self.name)
         history = VersionHistory(connection.marathon, present)
+        if (release := history.running_rollback) and not self.to:
+            return AppRollbackPlan(
+                pending=False,
+                changes=(SpecChange(id=present.id, kind=ChangeKind.NONE),),
+                version=release.rollback_version,
+                running=Deployment(release.deployment, history.names[0]),
+            )
+
         builds = [name for name in list_earlier_builds(connection.marathon, present.spec) if name in history.names]
         version = (
             history.find_version(self.to) if self.to else next(iter(builds), "") or history.choose_rollback_version()
@@ -110,13 +121,15 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Send the rollback, and wait until the earlier version works. Raise MesosctlError if it fails too."""
-        if not plan.pending:
-            return ()
-
         (change,) = plan.changes
         tracker = DeploymentTracker(
             connection, emit, self.options, apps_with_unserved_urls=list_known_unserved(plan.verdict)
         )
+        if plan.running:
+            tracker.follow_rollback([change.id], plan.running)
+        if not plan.pending:
+            return tracker.conclude()
+
         deployment = _send_rollback(connection.marathon, plan, tracker.make_check(change.after))
         has_instances = specs.instances_of(change.after) > 0
 
@@ -182,6 +195,8 @@ class CancelPlan(AppsPlan):
     """The id of the deployment, or None if the app or pod is not being deployed."""
     keeps_changes: bool = False
     """Whether the deployment's changes are kept (`--keep`), so that the deployment is only stopped and not undone."""
+    targets: Mapping[str, tuple[str, int]] = field(default_factory=dict)
+    """The version and the number of instances that each app returns to, as far as Marathon reports them."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -211,12 +226,18 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         destroys = any(change.kind is ChangeKind.DESTROY for change in changes)
         affects_others = self.name != deployment.id and len(changes) > 1
         question = f"Cancel the deployment of {', '.join(deployment.affected)}?" if destroys or affects_others else ""
+
+        targets = {}
+        for id, app in fetch_app_states(connection.marathon, () if self.keeps_changes else deployment.affected).items():
+            if app.diagnosis and (progress := app.diagnosis.deploying) and progress.cancel_version:
+                targets[id] = progress.cancel_version, progress.cancel_instances
         return CancelPlan(
             id=absolute(self.name),
             deployment=deployment.id,
             keeps_changes=self.keeps_changes,
             changes=changes,
             question=question,
+            targets=targets,
         )
 
     def apply(self, plan: CancelPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -232,7 +253,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=restored)
         rollback = connection.marathon.cancel(plan.deployment)
         if restored:
-            tracker.follow(restored, rollback, f"roll back {', '.join(restored)}", Reached.ROLLED_BACK)
+            tracker.follow_rollback(restored, rollback)
         if destroyed:
             tracker.follow(destroyed, rollback, f"destroy {', '.join(destroyed)}", Reached.DESTROYED)
         return tracker.conclude()

@@ -121,6 +121,7 @@ class DeploymentTracker:
             patience_seconds=options.patience,
             grace_seconds=find_longest_grace(*definitions),
             timeout_seconds=float(options.timeout) if rolls_back else 0.0,
+            extends_timeout=rolls_back and isinstance(options.timeout, DefaultTimeout),
             allows_unserved=bool(self._apps_with_unserved_urls),
         )
 
@@ -224,6 +225,7 @@ class DeploymentTracker:
         goal = WaitGoal(
             stable_seconds=stable_seconds,
             trusts_trial=self.options.is_stable_within_timeout,
+            awaits_rollback=True,
             list_unserved_urls=failure_detector.list_blocking_urls,
             awaited_ports=self.ports.list_awaited_ports,
         )
@@ -234,7 +236,7 @@ class DeploymentTracker:
 
         Only crashes, a rollback and a cancellation end the wait before the timeout. Raises DeploymentError.
         """
-        goal = WaitGoal(stable_seconds=self.options.stable, counts_uptime=True, is_patient=True)
+        goal = WaitGoal(stable_seconds=self.options.stable, counts_uptime=True, is_patient=True, awaits_rollback=True)
         failure_detector = FailureDetector({}, self.options.patience, only_crashes=True, is_resumed=True)
         self._judge(ids, deployments, title, goal, failure_detector)
 
@@ -263,18 +265,41 @@ class DeploymentTracker:
     def make_lenient_failure_detector(self, definitions: Mapping[str, Spec]) -> FailureDetector:
         """Return a failure detector that does not treat a closed port as a failure.
 
-        Use such a detector for definitions that have run before, as in a rollback.
+        Use such a detector for definitions that have run before.
         """
         return FailureDetector(
             definitions, self.options.patience, apps_with_unserved_urls=self._apps_with_unserved_urls
         )
 
+    def follow_rollback(self, ids: Sequence[str], deployment: Deployment) -> None:
+        """Wait until the versions that a deployment restores work, and report on the apps. Raises DeploymentError."""
+        title = self._announce_deployment(ids, deployment, f"roll back {', '.join(ids)}")
+        if not self.options.wait:
+            return
+
+        try:
+            self.await_rollback(ids, [deployment], {}, title)
+        except KeyboardInterrupt:
+            self._advise_after_interrupt(deployment, ())
+            raise
+        except ReleaseFailed as error:
+            self._explain_failure(error)
+            fix = error.fix or "the restored version does not work either; check its secrets and what it depends on"
+            command = self.connection.format_command(f"rollback {error.id} --to VERSION")
+            error.fix = f"{fix}\n  To go further back, look up a version with `app history`, and run: {command}"
+            raise
+        self.report(ids, Reached.ROLLED_BACK)
+
     def await_rollback(
-        self, ids: Sequence[str], deployments: Sequence[Deployment], definitions: Mapping[str, Spec], goal: WaitGoal
+        self, ids: Sequence[str], deployments: Sequence[Deployment], definitions: Mapping[str, Spec], title: str = ""
     ) -> None:
-        """Wait until these apps run their earlier `definitions` and builds again. Raises MesosctlError."""
-        detector = self.make_lenient_failure_detector(definitions)
-        self.watch(ids, deployments, f"roll back {', '.join(ids)}", goal, failure_detector=detector)
+        """Wait until these apps work with their earlier `definitions` and builds again. Raises MesosctlError."""
+        goal = WaitGoal(
+            stable_seconds=min(self.options.stable, STABLE_SECONDS), counts_uptime=True, awaits_rollback=True
+        )
+        # A URL that the earlier labels make unservable was not served before either.
+        detector = FailureDetector(definitions, self.options.patience, apps_with_unserved_urls=ids)
+        self.watch(ids, deployments, title or f"roll back {', '.join(ids)}", goal, failure_detector=detector)
         for app in self.last.apps.values():
             require_restored_build(self.connection.marathon, app.spec)
 

@@ -334,8 +334,20 @@ class TestRollback:
         past = history(self.A, self.B, self.C | {"instances": 0}, self.C, self.B, crashed=(3,), cancelled=(3,))
         assert past.choose_rollback_version() == "0"
 
+    @pytest.mark.parametrize(("instances", "version"), [(0, "0"), (3, "2")])
+    def test_an_unfinished_release_is_skipped_after_it_was_suspended(self, instances: int, version: str) -> None:
+        stored: Any = Stored(
+            self.A, self.B, self.B | {"instances": instances}, self.C, events={1: "cancelled", 2: "scaled"}
+        )
+        assert VersionHistory(stored, answered(self.C)).choose_rollback_version() == version
+
+    def test_a_kept_version_that_has_become_good_is_not_skipped(self) -> None:
+        present = self.C | {"diagnosis": diagnosis(previousGood="1")}
+        assert history(self.A, self.B, present, cancelled=(1,)).choose_rollback_version() == "1"
+
     def test_a_second_rollback_is_recognized(self) -> None:
         assert history(self.A, self.B, self.C, self.C | {"instances": 4}, self.B).was_undone("3")
+        assert history(self.A, self.B, self.C, self.B, self.A, cancelled=(2,)).was_undone("3")
         assert not history(self.A, self.B, self.C).was_undone("1")
 
     def test_a_release_that_never_finished_is_skipped(self) -> None:

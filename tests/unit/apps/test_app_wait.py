@@ -284,7 +284,8 @@ FAILURE = {"failedApp": "/web", "reason": "has failed, says Marathon", "symptom"
 
 
 def released(state: str, *, version: str = BEGUN, symptoms: tuple[Json, ...] = (), **fields: Any) -> Json:
-    release = {"id": "d-1", "version": BEGUN, "state": state, "deployment": "d-1", **fields}
+    deployment = "d-2" if state in ("rolling-back", "rolled-back") else "d-1"
+    release = {"id": "d-1", "version": BEGUN, "state": state, "deployment": deployment, **fields}
     return app(task(), version=version, diagnosis=diagnosis(release=release, symptoms=symptoms))
 
 
@@ -298,6 +299,35 @@ def count_polls(*scenes: Json, is_resumed: bool = False) -> int:
         detector.check(snapshot)
         polls += 1
     return polls
+
+
+def measure_wait(scenes: list[Json], goal: WaitGoal, timeout: float) -> int:
+    clock = Clock()
+    script: Any = Script(*(([], scene) for scene in scenes))
+    return len(
+        list(watch_deployments(script, ["/web"], [DEPLOYMENT], goal, timeout=timeout, clock=clock, sleep=clock.sleep))
+    )
+
+
+def test_only_the_default_timeout_leaves_out_declared_times() -> None:
+    release = {"id": "d-1", "version": BEGUN, "state": "deploying"}
+    starting = app(version=BEGUN, diagnosis=diagnosis(release=release, withinDeclaredTime=True))
+    overdue = app(version=BEGUN, diagnosis=diagnosis(release=release))
+
+    assert measure_wait([*[starting] * 50, released("succeeded")], WaitGoal(), DefaultTimeout(10)) == 51
+    for scene, timeout in ((starting, 10), (overdue, DefaultTimeout(10))):
+        with pytest.raises(DeploymentError, match="timed out after 10 s"):
+            measure_wait([*[scene] * 50, released("succeeded")], WaitGoal(), timeout)
+
+
+@pytest.mark.parametrize("id", ["d-0", "d-1"], ids=["of a release", "of a plain deployment"])
+def test_a_rollback_is_complete_only_when_marathon_has_seen_it_work(id: str) -> None:
+    running, complete = (released(state, id=id, deployment="d-1") for state in ("rolling-back", "rolled-back"))
+    goal = WaitGoal(awaits_rollback=True)
+
+    assert measure_wait([*[running] * 40, complete], goal, 60) == 41
+    with pytest.raises(DeploymentError, match="timed out"):
+        measure_wait([running], goal, 60)
 
 
 class TestVerdictOfMarathon:
@@ -322,6 +352,12 @@ class TestVerdictOfMarathon:
 
     def test_a_repeated_command_gives_a_repaired_release_time(self) -> None:
         assert count_polls(released("failed", **FAILURE), released("succeeded"), is_resumed=True) == 2
+
+    def test_a_repeated_command_fails_a_running_app_only_for_another_crash(self) -> None:
+        recovering = released("failed", symptoms=(CRASHES | {"at": BEGUN},), **FAILURE)
+        assert count_polls(recovering, released("succeeded"), is_resumed=True) == 2
+        with pytest.raises(ReleaseFailed, match="/web keeps failing"):
+            count_polls(recovering, released("failed", symptoms=(CRASHES,), **FAILURE), is_resumed=True)
 
     def test_the_client_judges_once_an_earlier_marathon_leads(self) -> None:
         assert count_polls(released("deploying"), app(task(), diagnosis=diagnosis(symptoms=[]))) == 11
