@@ -118,7 +118,7 @@ def test_a_flag_that_is_refused_takes_down_one_agent_only(cluster: Cluster) -> N
         message = hosts[broken]["failure"]["message"]
         assert "/nowhere" in message, "the end of its log"
         assert "MESOS_credential in " in message
-        assert "The new files are on " in message
+        assert "The new files reached " in message
         [problem] = next(host["problems"] for host in cluster.status()["hosts"] if host["host"] == broken)
         assert problem["cause"] == "keeps-ending"
         assert "/nowhere" in problem["message"], "status says so too"

@@ -78,7 +78,7 @@ def describe_change(baseline: Baseline) -> Iterator[str]:
         yield f"Changed since this last worked: {list_some(changes, 'files')}"
     if baseline.changed_hosts:
         hosts = host_list(sorted(baseline.changed_hosts), 60)
-        yield f"The new files are on {hosts}. Any service that restarts there will read them."
+        yield f"The new files reached {hosts}. Until they are replaced, a service that restarts will read them."
 
 
 def advise(action: str, ids: Iterable[str]) -> str:

@@ -60,7 +60,7 @@ def test_a_mistake_stops_the_run_and_its_repetition_until_it_is_reverted(cluster
     repeated = cluster.bootstrap(expect=1)
     assert message in repeated
     assert MISTAKES[mistake][0].rpartition(".")[2] in repeated
-    assert "The new files are on a1-a2" in repeated
+    assert "The new files reached a1-a2" in repeated
     assert set(cluster.restarts) <= harmed
 
     cluster.revert()
