@@ -130,3 +130,11 @@ def test_tasks_that_never_started_do_not_block_the_repair_of_their_agent(cluster
         cluster.mesosctl("app", "scale", "/back", "2", "--no-wait")
         eventually(lambda: cluster.status()["masters"]["tasks"] == 2)
     cluster.mesosctl("app", "wait", "/back")
+
+
+def test_reset_clears_the_baseline(cluster):
+    cluster.edit(lambda document: document.update(marathon={"flags": {"task_user": "missing"}}))
+    assert {failure["cause"] for failure in fail_bootstrap(cluster).values()} == {"lost-launch"}
+    cluster.sh("h1", f"test -s {BASELINE}")
+    cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
+    cluster.sh("h1", f"test ! -e {BASELINE}")

@@ -11,6 +11,7 @@ from mesosctl.cli.setup import bootstrap
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.regressions.baseline import find_stored
 from mesosctl.operations.regressions.messages import find_setting_names
+from mesosctl.operations.upgrade import steps as upgrade
 from tests.helpers.toolkit.fake_services import AGENT, MARATHON, MASTER, MISTAKES, FakeServices
 
 GOOD_AGENT_EDIT = ("mesos.agent.flags.gc_delay", "3days")
@@ -122,6 +123,15 @@ def test_only_the_accepted_loss_is_accepted_and_then_forgotten(cluster):
     assert "warning: accepted: a2: mesos-agent has room" in cluster.bootstrap("--accept", "lost-offers")
     cluster.set(*GOOD_AGENT_EDIT)
     cluster.bootstrap()
+
+
+def test_a_rollback_clears_the_baseline_on_all_servers(cluster, monkeypatch):
+    cluster.set(*MISTAKES["no task starts"])
+    cluster.bootstrap(expect=1)
+    former = upgrade.Former(releases={"a1": "0.9.0-12345678"}, zookeepers={}, packages={}, obstacles=())
+    monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
+    cluster.bootstrap(command=["rollback", "--yes"])
+    assert cluster.baselines == {}
 
 
 def test_a_run_with_an_empty_plan_still_makes_the_check(cluster, monkeypatch):
