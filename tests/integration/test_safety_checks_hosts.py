@@ -49,6 +49,7 @@ touch {WORK}/replicated_log/CURRENT
 printf 'started %s\\n' mesos-master marathon >>/var/lib/mesosctl/manifest
 run={WORK}/agent/meta/slaves/S1/frameworks/F/executors/web.1/runs
 mkdir -p $run/old/tasks/web.0 $run/now/tasks/web.1
+echo TASK_RUNNING >$run/now/tasks/web.1/task.updates
 touch $run/old/executor.sentinel
 ln -sfn now $run/latest
 ln -sfn S1 {WORK}/agent/meta/slaves/latest
