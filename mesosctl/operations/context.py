@@ -367,7 +367,7 @@ class ClusterWriter(ClusterReader):
     It is None if no app has to be waited for.
     """
     lazy_guard: LazyGuard | None = None
-    """Checks that runs do not break the cluster. See `Operation.checks_services`."""
+    """The guard that stops a run if it breaks the cluster. See `Operation.checks_services`."""
 
     @classmethod
     def from_reader(

@@ -120,7 +120,7 @@ class FailureDetector:
             if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
-            # An app that runs may have been repaired, so only another crash shows that it still fails.
+            # Ignore crashes from before the wait if the app is ready now, because it may have been repaired.
             crash = app.crash_symptom
             earlier_crash = self._earlier_crashes.setdefault(id, crash.at if crash else "")
             if self._is_resumed and app.ready and crash and crash.at == earlier_crash:

@@ -60,7 +60,7 @@ class Guard:
         affected = changes.reconfigured | changes.restarted
 
         def rank(name: str) -> tuple[bool, bool, int]:
-            # The best first agent has a task that can show a loss, but few to lose.
+            # Prefer an agent with few tasks. It needs at least one to show whether tasks survive the restart.
             tasks = len(context.facts[name].mesos.started_tasks) if name in context.facts else 0
             return (name, AGENT) not in affected, not tasks, tasks
 
@@ -72,7 +72,7 @@ class Guard:
                 Ability(role, Kind.CONNECTS, name) for role in (Role.INGRESS, Role.NAMES) for name in context.facts
             }
 
-        # Lost tasks are held against the settings that ended them, and not against the next ones.
+        # Tasks that an earlier run's settings have killed must not fail the run that replaces those settings.
         for name in baseline.unchecked_agents:
             if (name, AGENT) in changes.reconfigured:
                 baseline.unchecked_agents[name] = []
@@ -217,9 +217,8 @@ class Guard:
         due = self._expectations.select_due(baseline.abilities)
         working = {ability for ability, state in judge.observations.items() if not state.fault}
         # Offers and launches leave no observation. They have passed if they were due.
-        unconfirmed = (
-            baseline.abilities - working - {item for item in due if item.kind in (*OFFER_KINDS, Kind.LAUNCHES)}
-        )
+        probed = {ability for ability in due if ability.kind in (*OFFER_KINDS, Kind.LAUNCHES)}
+        unconfirmed = baseline.abilities - working - probed
         postponed = {item: judge.observations[item].fault for item in unconfirmed & judge.observations.keys()}
         for problem, _ in messages.group_faults(postponed):
             reason = "it, or a server that it needs, is stopped or may not have the new settings yet"
@@ -234,8 +233,10 @@ class Guard:
             baseline.apps = {}
 
         baseline.abilities = unconfirmed
-        if postponed or baseline.unchecked_agents or (self._has_inherited and (unconfirmed or baseline.apps)):
-            with self._context.open_run() as self._observer.run:
+        has_earlier_doubts = self._has_inherited and (unconfirmed or baseline.apps)
+        if postponed or baseline.unchecked_agents or has_earlier_doubts:
+            with self._context.open_run() as run:
+                self._observer.run = run
                 self._store()
         else:
             self._delete()

@@ -77,7 +77,7 @@ def roll_out(
                 guard.discard()
             return Upgraded(report=report, canary_failure=failure)
         if guard:
-            # The services of a canary that refuses the login are unknown, and that is no reason to roll it back.
+            # If a canary refuses the SSH login, its state is unknown. Stop the upgrade without a rollback.
             raise_refused_login({host.name: guard.disconnected.get(host.name) for host in canaries})
 
     if not report or len(canaries) < len(context.limit.hosts):

@@ -228,7 +228,7 @@ class Assessor:
 
     def is_within_declared_time(self, instance: Instance) -> bool:
         """Return whether the instance is starting or stopping, and its definition allows it to take this long."""
-        # A program that keeps crashing would otherwise be starting for ever.
+        # Each crash begins a new start-up time, so a crashing program must not pause the timeout.
         series, release = self.crashes.get_series(instance), self.records.get(instance.app_id).open_release
         if series and instance.goal is Goal.RUNNING:
             has_run_before = release is not None and self._find_terms(instance.app).is_baseline

@@ -274,7 +274,7 @@ class ReleaseRecords:
     ) -> ReleaseRecord:
         release, is_scaling = record.open_release, config_version(old) == config_version(new)
         if release and is_scaling and release.target and release.target.configuration != release.configuration:
-            # Only a scaling is undone, and the release goes on.
+            # Only a scaling is undone, so the release continues.
             return replace(record, release=replace(release, target_instances=new.instances))
         if release is None:
             if is_scaling:
