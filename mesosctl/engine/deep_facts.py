@@ -14,6 +14,7 @@ from collections.abc import Iterable
 
 from mesosctl.engine.scripts import render_script
 from mesosctl.facts import root_login
+from mesosctl.facts.docker import get_declared_root
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
@@ -68,6 +69,7 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
     variables = {
         "data_folders": "\n".join(list_data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",
+        "docker_root": get_declared_root(cluster, host),
     }
 
     return (

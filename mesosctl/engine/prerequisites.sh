@@ -1,13 +1,16 @@
 # shellcheck shell=sh disable=SC2016,SC2154
 # What an installation needs of a host: its size and software, room for data, and a time service. It follows deep_facts.sh
-# and free_space.sh. The head sets data_folders (a line each) and docker (1: Docker's data counts too).
+# and free_space.sh. The head sets data_folders (a line each), docker (1: Docker's data counts too), and docker_root
+# (the inventory's data-root).
 
 # docker_folders CONFIG: where the engine keeps its data, a line each. A new installation of Docker 29 leaves its images
 # to containerd, whose settings are in CONFIG; an engine that does not answer may be or become one.
 docker_folders() {
 	_info=$(timeout 5 docker info --format '{{.DockerRootDir}}|{{.DriverStatus}}' 2>/dev/null)
 	_data=${_info%%|*}
-	echo "${_data:-/var/lib/docker}"
+	echo "${docker_root:-${_data:-/var/lib/docker}}"
+	# mesosctl lets a new engine keep its images in that root.
+	[ -z "$docker_root" ] || command -v dockerd >/dev/null || return 0
 	case $_info in "" | "|"* | *io.containerd.snapshotter*) ;; *) return 0 ;; esac
 	_data=$(sed -n -e '/^[[:blank:]]*\[/q' -e "s/^[[:blank:]]*root *= *[\"']\([^\"']*\).*/\1/p" "$1" 2>/dev/null)
 	echo "${_data:-/var/lib/containerd}"

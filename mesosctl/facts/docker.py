@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 from dataclasses import field
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
@@ -15,6 +16,8 @@ from typing import Any, NamedTuple
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.frozen import frozen
+
+_TASK_CONTAINER = re.compile(r"mesos-[0-9a-f]{8}-[0-9a-f]{4}-|mesosctl-probe-")
 
 
 class AptSource(NamedTuple):
@@ -53,6 +56,8 @@ class DockerFacts:
     package_version: str = ""
     ours: bool = False
     """Whether mesosctl installed that package."""
+    is_started_by_us: bool = False
+    """Whether mesosctl has ever started or enabled the engine's service."""
     service: str = "docker"
     """The engine's unit, without the suffix."""
     client: str = ""
@@ -86,11 +91,20 @@ class DockerFacts:
     own_settings: dict[str, Any] = field(default_factory=dict, hash=False)
     pending_change: dict[str, Any] = field(default_factory=dict, hash=False)
     flags: tuple[str, ...] = ()
-    """Those options of the daemon's command line that compete with a reloadable key, without their values."""
+    """The options of the daemon's command line, without their values."""
     info: dict[str, Any] = field(default_factory=dict, hash=False)
     """The output of `docker info`. Like `has_data`, it is collected only for mirrors and `docker.settings`."""
     has_data: bool = False
     """Whether the engine has containers, images or volumes."""
+    has_started: bool = False
+    """Whether an engine has left its folders on this host, even one that is no longer installed."""
+    containerd_root: str = "/var/lib/containerd"
+    has_containerd_images: bool = False
+    """Whether Docker has images in `containerd_root`. Both are collected only if `data-root` is set."""
+    dependent_units: tuple[str, ...] = ()
+    """The active systemd units that stop with the engine, directly or through other units."""
+    site_containers: tuple[str, ...] = ()
+    """The containers other than tasks: the running ones if the engine is `ours`, and all if it `is_started_by_us`."""
     containers: tuple[str, ...] = ()
     """The running containers, which a restart of the daemon would stop.
 
@@ -122,6 +136,16 @@ class DockerFacts:
     """Whether no engine is installed, and `docker` is a command of Podman."""
 
     @property
+    def release(self) -> tuple[int, ...]:
+        """The first two numbers of `version`."""
+        return tuple(map(int, re.findall(r"\d+", self.version)[:2]))
+
+    @property
+    def is_damaged_by_reload(self) -> bool:
+        """Whether a reload makes the daemon forget the addresses of `host-gateway` and `dns` (moby issue 52056)."""
+        return (28, 0) <= self.release <= (29, 2)
+
+    @property
     def description(self) -> str:
         """The engine as the operator knows it: its package and version."""
         if self.package:
@@ -133,14 +157,21 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/docker.sh` reads.
 
     `docker_repository` is the URL, without its scheme, that the script searches apt's sources for. `docker_declared`
-    is "1" if the host should have mirrors or `docker.settings`. Both are empty unless the host is an agent.
+    is "1" if the host should have mirrors or `docker.settings`, and `docker_root` is its `data-root`. All are empty
+    unless the host is an agent.
     """
     repository = cluster.docker.repository.partition("://")[2].rstrip("/")
     is_declared = cluster.docker.mirrors or cluster.merge_docker_settings(host)
     return {
         "docker_repository": f"{repository}/linux/" if host.has(Role.AGENT) else "",
         "docker_declared": "1" if is_declared and host.has(Role.AGENT) else "",
+        "docker_root": get_declared_root(cluster, host),
     }
+
+
+def get_declared_root(cluster: Cluster, host: Host) -> str:
+    """Return the `data-root` that the inventory gives a host, or ""."""
+    return str(cluster.merge_docker_settings(host).get("data-root", "")) if host.has(Role.AGENT) else ""
 
 
 def read(answer: PrintedValues) -> DockerFacts:
@@ -162,6 +193,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         package=package,
         package_version=package_version,
         ours=bool(answer.first("docker_ours")),
+        is_started_by_us=bool(answer.first("docker_started_by_us")),
         service=answer.first("docker_service") or defaults.service,
         client=answer.first("docker_client"),
         running=bool(answer.first("docker_pid")),
@@ -181,6 +213,11 @@ def read(answer: PrintedValues) -> DockerFacts:
         flags=tuple(answer.all("docker_flag")),
         info=info,
         has_data=bool(answer.first("docker_data") or info.get("Containers") or info.get("Images")),
+        has_started=bool(answer.first("docker_has_started") or answer.first("docker_containerd_images")),
+        containerd_root=answer.first("docker_containerd_root") or defaults.containerd_root,
+        has_containerd_images=bool(answer.first("docker_containerd_images")),
+        dependent_units=tuple(sorted(answer.all("docker_unit"))),
+        site_containers=tuple(sorted(name for name in answer.all("docker_name") if not _TASK_CONTAINER.match(name))),
         containers=tuple(sorted(task or name for name, task in answer.pairs("docker_container"))),
         recent_restart=_parse_recent_restart(answer),
         bridge_mtu=int(mtu) if (mtu := answer.first("docker_mtu")).isdecimal() else None,

@@ -1,6 +1,7 @@
 # shellcheck disable=SC2013,SC2016
 # Facts about the Docker engine of a host; read by docker.py. See host.sh for tell, note and the variables.
 # The head of the program sets docker_repository: Docker's repository without its scheme, or nothing;
+# docker_root, the inventory's data-root;
 # and docker_declared, which is not empty if the host is to have registry mirrors or `docker.settings`.
 
 # docker_installed: sets _engines, the installed engines among the usual packages of Debian as `NAME VERSION`, and _cli,
@@ -82,6 +83,30 @@ docker_ask_socket() {
 	_said="$8 $6 $4 $2"
 }
 
+# docker_list_names [--all]
+docker_list_names() {
+	_names=$(timeout 20 "$_client" ps "$@" --format '{{.Names}}' 2>/dev/null) || note docker_client_failed 1
+	for _name in $_names; do note docker_name "$_name"; done
+}
+
+# docker_find_data: whether an engine has ever run on this host, and what it has stored.
+docker_find_data() {
+	_value=$(sed -n 's/.*"data-root" *: *"\([^"]*\)".*/\1/p' "$_config" 2>/dev/null)
+	for _file in "${_value:=/var/lib/docker}"/containers/* "$_value"/image/*/imagedb/content/*/* "$_value"/volumes/*/; do
+		if [ -e "$_file" ]; then note docker_data 1 && break; fi
+	done
+	for _file in /var/lib/docker "$_value" "${docker_root:-$_value}"; do
+		[ ! -d "$_file/containers" ] || note docker_has_started 1
+	done
+	[ "$_value$docker_root" != /var/lib/docker ] || return 0
+
+	_value=$(timeout 10 containerd config dump 2>/dev/null | sed -n 's/^root = .\(.*\).$/\1/p')
+	note docker_containerd_root "${_value:=/var/lib/containerd}"
+	# containerd may also have images of other programs. Docker's namespace is moby.
+	set -- "$_value"/io.containerd.content.v1.content/blobs/*/*
+	if [ -e "$1" ] && grep -qs moby "$_value"/io.containerd.metadata.v1.bolt/meta.db; then note docker_containerd_images 1; fi
+}
+
 # docker_engine: the engine that is installed, and what a restart would do to its containers.
 docker_engine() {
 	_service=docker _client=docker _config=/etc/docker/daemon.json
@@ -104,8 +129,10 @@ docker_engine() {
 	esac
 	note docker_package "$_package"
 	! command -v "$_client" >/dev/null || note docker_client "$_client"
-	if recorded "package ${_package%% *}"; then note docker_ours 1; fi
-	if [ -e "$S/docker-restart" ] || [ -e "$S/docker-tasks" ]; then note docker_restarting 1; fi
+	_is_ours='' _is_started=''
+	if recorded "package ${_package%% *}"; then _is_ours=1 && note docker_ours 1; fi
+	if recorded "started $_service" || recorded "enabled $_service"; then _is_started=1 && note docker_started_by_us 1; fi
+	if [ -e "$S/docker-restart" ] || [ -e "$S/docker-tasks" ] || [ -e "$S/$_service-units" ]; then note docker_restarting 1; fi
 	_pid=
 	if [ -d /run/systemd/system ] && [ "$_service" = docker ]; then
 		_pid=$docker_main_pid
@@ -117,6 +144,7 @@ docker_engine() {
 	fi
 	[ "${_pid:-0}" != 0 ] && [ -r "/proc/$_pid/cmdline" ] || return 0
 	note docker_pid "$_pid"
+	if [ -n "$docker_has_dependents" ] || [ "$_service" != docker ]; then list_dependents "$_service" | sed "s/^/$n docker_unit /"; fi
 	docker_flags=$nl$(tr '\0' '\n' <"/proc/$_pid/cmdline")$nl
 	case $docker_flags in
 	*"$nl--config-file="* | *"$nl--config-file$nl"*) _named=${docker_flags##*"$nl--config-file"?} && _named=${_named%%"$nl"*} ;;
@@ -133,6 +161,11 @@ docker_engine() {
 		note docker_mtu "$(timeout 10 "$_client" network inspect --format '{{index .Options "com.docker.network.driver.mtu"}}' bridge 2>/dev/null)"
 	fi
 	[ -z "$docker_declared" ] || note docker_report "$(timeout 20 "$_client" info --format '{{json .}}' 2>/dev/null)"
+	if [ -z "$_is_ours" ]; then
+		[ -z "$_is_started" ] || docker_list_names --all
+	elif [ "${_said##* }" != 0 ]; then
+		docker_list_names
+	fi
 	case $_said in true\ *)
 		case $docker_flags in *"$nl--live-restore$nl"* | *"$nl--live-restore="[1tT]*) note docker_live_restore_flag 1 ;; esac
 		# The containers are safe unless the file turns live-restore off for the next daemon.
@@ -166,15 +199,12 @@ if [ -z "$docker_flags" ] && [ -n "$docker_repository" ]; then
 		/etc/systemd/system/docker.service /etc/systemd/system/docker.service.d/*.conf)
 	[ ! -f /var/lib/docker/swarm/state.json ] || note docker_info '- active'
 fi
-for _name in live-restore registry-mirror insecure-registry label debug; do
-	case $docker_flags in *--$_name*) note docker_flag --$_name ;; esac
+for _name in $docker_flags; do
+	# In a file, the first flag may follow a variable's name.
+	case $_name in -*) ;; *[=\"\']--*) _name=--${_name#*--} ;; *) continue ;; esac
+	note docker_flag "${_name%%[!a-zA-Z0-9-]*}"
 done
-if [ -n "$docker_declared" ]; then
-	_value=$(sed -n 's/.*"data-root" *: *"\([^"]*\)".*/\1/p' "$_config" 2>/dev/null)
-	for _file in "${_value:=/var/lib/docker}"/containers/* "$_value"/image/*/imagedb/content/*/* "$_value"/volumes/*/; do
-		if [ -e "$_file" ]; then note docker_data 1 && break; fi
-	done
-fi
+[ -z "$docker_declared" ] || docker_find_data
 if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 	# each file by itself, because apt reads none if two contradict each other
 	for _file in $(grep -lsF -e "$docker_repository" /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources); do

@@ -83,19 +83,21 @@ if [ "$list_packages" = 1 ] && [ -n "$_units" ]; then
 		note rpm_packages "$(rpm -qa --nodigest --nosignature --qf 'installed:%{NAME} ' 2>/dev/null)"
 	fi
 fi
-docker_main_pid=
+docker_main_pid='' docker_has_dependents=''
 if [ -d /run/systemd/system ]; then
 	# One call for all units, which answers with a paragraph for each. Docker's comes first.
 	# shellcheck disable=SC2086 # one word each
-	_shown=$(systemctl show -p Id -p ActiveState -p MainPID -p EnvironmentFiles -p ExecStop docker.service $_units 2>/dev/null)
+	_shown=$(systemctl show -p Id -p ActiveState -p MainPID -p EnvironmentFiles -p ExecStop \
+		-p RequiredBy -p RequisiteOf -p BoundBy -p ConsistsOf -p PropagatesStopTo docker.service $_units 2>/dev/null)
 	_is_docker=1 _id='' _state='' _pid=''
-	# shellcheck disable=SC2034 # docker.sh reads docker_main_pid
+	# shellcheck disable=SC2034 # docker.sh reads both variables
 	while IFS='=' read -r _key _value; do
 		case $_key in
 		Id) _id=${_value%.service} ;;
 		ActiveState) _state=$_value ;;
 		MainPID) if [ -n "$_is_docker" ]; then docker_main_pid=$_value; else _pid=$_value; fi ;;
 		ExecStop) [ -z "$_is_docker" ] || note docker_stop_command "$_value" ;;
+		*By | *Of | *To) [ -z "$_is_docker" ] || docker_has_dependents=$docker_has_dependents$_value ;;
 		EnvironmentFiles)
 			_file=${_value%% *}
 			if [ -n "$_is_docker" ] && [ "$_file" = /etc/sysconfig/docker ] && grep -qsi '^[^#]*_proxy *=' "$_file"; then

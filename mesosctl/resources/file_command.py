@@ -19,3 +19,5 @@ class FileCommand(Command):
     """The files that result, for `mesosctl render`."""
     diff: str = ""
     """What a plan shows if the check fails."""
+    goes_first: bool = False
+    """Whether the command precedes the rest of its stage, so that no package starts a program without it."""

@@ -85,7 +85,7 @@ uncommand() {
 	revert_command "$@"
 }
 
-# notes INDEX TEXT: tells the lines `note: …` of what a check printed. Most print none, and processes cost time.
+# notes INDEX TEXT: tells the lines `note: …` of what a command printed. Most print none, and processes cost time.
 notes() { case $2 in *"note: "*) printf '%s\n' "$2" | sed -n "s/^note: /$n $1 note /p" ;; esac; }
 
 # account INDEX NAME HOME: a user that exists with another login group stays as it is, and gets a group of its name.

@@ -393,8 +393,8 @@ class Command(Resource):
     """A desired state that shell commands check and bring about. The commands are POSIX sh.
 
     `check` succeeds if the host is in the desired state. Otherwise `apply` is run. `revert` undoes the change, and may
-    be empty. If `check` prints a line `note: …`, the line is shown to the operator, for example to say that a reboot is
-    required.
+    be empty. If `check` or `apply` prints a line `note: …`, the line is shown to the operator, for example to say
+    that a reboot is required.
     """
 
     name: str

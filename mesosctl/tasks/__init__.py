@@ -169,10 +169,11 @@ def resources_of_component(name: str, cluster: Cluster, host: Host, facts: Facts
 def resources_of(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return all resources of a stage on a host, in the order in which they are applied. Each has a `purpose`."""
     # Imported here because commands that only list the stages must start quickly.
+    from mesosctl.resources.file_command import FileCommand
     from mesosctl.resources.purposes import with_purpose
     from mesosctl.tasks.purposes import PURPOSE_BY_COMPONENT
 
     resources: list[Resource] = []
     for name in stage.components:
         resources += with_purpose(PURPOSE_BY_COMPONENT[name], resources_of_component(name, cluster, host, facts))
-    return resources
+    return sorted(resources, key=lambda item: not (isinstance(item, FileCommand) and item.goes_first))

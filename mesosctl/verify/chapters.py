@@ -22,8 +22,6 @@ The test `MANAGED_FILES_TEST` compares these files with what the inventory decla
 """
 MANAGED_FILES_TEST = "test_managed_files"
 
-CONTAINERS = Omission("Running a container", "verify downloads no image; to try one, deploy `mesosctl example nginx`")
-
 UNREACHED_REASON = "its hosts could not be reached"
 DESELECTED_REASON = "--limit, --role or -k leaves out its checks"
 
@@ -103,14 +101,14 @@ GUIDE_CHAPTERS = (
     ),
     Chapter("Marathon", ("test_marathon_*", "test_one_marathon_leads"), (_require_role(Role.MARATHON),)),
     Chapter("ZooKeeper", ("test_zookeeper_*", "test_one_zookeeper_leads"), (_require_role(Role.ZOOKEEPER),)),
-    Chapter("Slave on Docker", ("test_engine_*",), (*_NEEDS_DOCKER, _NEEDS_DOCKER_CONTAINERIZER)),
+    Chapter("Slave on Docker", ("test_container_starts",), (*_NEEDS_DOCKER, _NEEDS_DOCKER_CONTAINERIZER)),
 )
 
 
 def list_omissions(
     cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome], *, compared: Collection[str] = ()
 ) -> list[Omission]:
-    """Return what was not checked: chapters without a result, containers, and hosts whose files were not compared.
+    """Return what was not checked: chapters without a result, and hosts whose files were not compared.
 
     `selected` has the names of the shipped tests that were meant to run, and `outcomes` has their results. `compared`
     has the names of all hosts that were selected for the comparison of managed files. It includes hosts where the
@@ -120,10 +118,6 @@ def list_omissions(
     for chapter in GUIDE_CHAPTERS:
         if reason := _explain_omission(chapter, cluster, selected, outcomes):
             omissions.append(Omission(chapter.title, reason))
-
-    # The checks of the Docker engine pass without starting a container, which the guide's last chapter does.
-    if _has_docker_containerizer(cluster):
-        omissions.append(CONTAINERS)
 
     # The comparison of files is reported by host. List the hosts where it was skipped, and the hosts that could not be
     # reached.

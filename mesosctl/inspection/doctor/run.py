@@ -22,6 +22,7 @@ from mesosctl.inspection.check.all_checks import run_fault_checks
 from mesosctl.inspection.check.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import (
     client_ways,
+    container_starts,
     docker_restarts,
     empty_volumes,
     largest_volumes,
@@ -138,6 +139,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     agent_probes = run_in_background(partial(_run_agent_probes, run, status, causes)) if may_probe else None
     agent_proxy_settings = proxy_processes.gather(run, with_tasks=True)
     client_results = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientProbeResults()
+    container_problems = container_starts.probe_engines(run) if may_probe else []
     probes = agent_probes.result() if agent_probes else []
     # The probes may find blocked ports that `diagnose` has reported too. Keep only the probes' more precise cause.
     causes = [cause for cause in causes if not work_causes.is_covered_by_probes(cause, cluster, run.facts, probes)]
@@ -165,7 +167,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Report stored data that a server could not use, faulty Docker engines, and agents that the master cannot reach.
     causes += work_causes.find_set_aside_items(status)
     causes += work_causes.find_stopped_docker_engines(cluster, run.facts, status)
-    causes += work_causes.find_broken_runtimes(status.troubled_apps)
+    failed_starts = [problem for problem in container_problems if problem.severity is not Severity.WARNING]
+    causes += failed_starts or work_causes.find_broken_runtimes(status.troubled_apps)
     if not status.disasters:
         causes += work_causes.find_cut_off_agents(status, _list_affected_hostnames(cluster, causes))
 
@@ -196,6 +199,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     warnings += proxy_causes.find_warnings(run.facts)
     warnings += silent_faults.find_warnings(cluster, run.facts)
     warnings += merge_problems(problem for problem in silent_problems if problem.severity is Severity.WARNING)
+    warnings += [problem for problem in container_problems if problem.severity is Severity.WARNING]
     warnings += docker_restarts.find_warnings(run.facts, status.troubled_apps)
     if why_proxy_untested:
         fix = "set that variable or create that file, and run doctor again"

@@ -45,7 +45,7 @@ from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.docker import containers
+from mesosctl.tasks.docker import containers, removal
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.packages import extra
 from mesosctl.tasks.packages.tools import KEPT_ON_RESET
@@ -234,6 +234,9 @@ def build_steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_s
             Step(TASKS, _list_first_undone),
         ]
 
+    if limit.stages is None or "packages" in limit.stages:
+        reverted = [_adjust_docker(step, warns=step is reverted[-1]) for step in reverted]
+
     return list(map(_spare_secrets, reverted)) if keep_secrets else reverted
 
 
@@ -270,6 +273,16 @@ def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
         # order matters: the ordinary resource for our own account deletes the host's notes about our keys only if it
         # still finds those keys in place.
         return [accounts.build_cluster_key_removal(cluster), *declared]
+
+    return Step(step.stage, resources)
+
+
+def _adjust_docker(step: Step, *, warns: bool) -> Step:
+    """Return a copy of `step` that spares an engine which the site uses. With `warns`, it also names what will end."""
+
+    def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        adjusted = removal.adjust_resources(step.resources(cluster, host, facts), facts.docker_engine)
+        return [*adjusted, *(removal.build_warnings(cluster, facts) if warns else ())]
 
     return Step(step.stage, resources)
 

@@ -97,12 +97,12 @@ def _has_other_changes(context: ClusterReader) -> bool:
 
 
 def _loses_containers_at_restart(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Return whether a restart of Docker would stop the host's containers, or end their tasks."""
+    """Return whether a restart of Docker would stop the host's containers or units, or end their tasks."""
     engine = facts.docker_engine
     if not engine.running:
         return False
     return containers.has_tasks_that_fail_on_restart(cluster, host) or bool(
-        restart.explain_unavailable_live_restore(engine)
+        engine.dependent_units or restart.explain_unavailable_live_restore(engine)
     )
 
 
@@ -137,6 +137,6 @@ def _describe_omissions(context: ClusterReader, dry_run: Report) -> list[str]:
             hosts_by_change.setdefault(", ".join(causes) or "Docker's new settings", []).append(host.name)
 
     return [
-        f"{change} on {host_list(names, 60)}, because Docker must restart for it, which would stop tasks there"
+        f"{change} on {host_list(names, 60)}, because Docker must restart for it, which would stop tasks or units there"
         for change, names in hosts_by_change.items()
     ]

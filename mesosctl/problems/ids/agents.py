@@ -169,8 +169,8 @@ IDS = (
     declare(
         IdKind.CAUSE,
         "container-runtime",
-        meaning="Docker is running on an agent, but runc or containerd fails to start containers.",
-        advice="Install versions of runc and containerd that suit the host's Docker. `docker version` lists all three.",
+        meaning="Docker is running on an agent, but cannot start containers. As a warning, the test was not possible.",
+        advice="Correct Docker's settings, or install versions of runc and containerd that suit the host's Docker.",
     ),
     declare(
         IdKind.CAUSE,

@@ -4,6 +4,7 @@
 apply_command() {
 	say "$1" begin
 	_out=$(exec 2>&1; eval "$3") || fail "$1" "failed with status $?" "$_out"
+	notes "$1" "$_out"
 	reread_manifest "$3"
 	_out=$(exec 2>&1; eval "$2") || fail "$1" "was done, but its check still fails" "$_out"
 	notes "$1" "$_out"

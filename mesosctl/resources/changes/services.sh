@@ -120,11 +120,12 @@ apply_service() {
 		[ "$_do" = restart ] && [ -z "$_others" ] || record "started $2" || unwritten "$1" $S/manifest
 		[ "$6" = 0 ] || record "restarting $2" || unwritten "$1" $S/manifest
 		[ -z "$_others" ] || _out=$(dismiss "$2" "${12}" 2>&1) || fail "$1" "cannot stop process$_others" "$_out"
-		_out=$(control "$3" "$_do" "$2" 2>&1) || fail "$1" "cannot $_do" "$_out$nl$(why "$3" "$2" "${10}")"
+		_out=$(exec 2>&1; if [ "$6" = 1 ]; then restart_foreign "$3" "$2"; else control "$3" "$_do" "$2"; fi) ||
+			fail "$1" "cannot $_do" "$_out$nl$(why "$3" "$2" "${10}"; name_stopped_dependents "$2")"
 	fi
 	if [ -n "$_do" ] || { [ -n "$active" ] && [ "$8" = 1 ] && [ "$6" = 0 ]; }; then
 		if [ -n "$_idle" ]; then stays_up "$3" "$2"; else wait_ready "$5" "$4" "$3" "$2" "${11}" "${12}"; fi ||
-			fail "$1" "$late" "$(why "$3" "$2" "${10}")"
+			fail "$1" "$late" "$(why "$3" "$2" "${10}"; name_stopped_dependents "$2")"
 	fi
 	[ ! -e "$S/dirty/$2" ] || rm -f "$S/dirty/$2"
 	forget "$1" "restarting $2"

@@ -8,4 +8,9 @@ from mesosctl.templates.filters import sh
 
 def make_note(name: str, text: str) -> Command:
     """Return a resource that changes nothing on the host, and only prints a note."""
-    return Command(name=name, check=f"echo {sh(f'note: {text}')}", apply=":")
+    return Command(name=name, check=format_note(text), apply=":")
+
+
+def format_note(text: str) -> str:
+    """Return the shell command with which a resource's script prints a note."""
+    return f"echo {sh(f'note: {text}')}"

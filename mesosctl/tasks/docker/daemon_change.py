@@ -1,8 +1,8 @@
 """Computes what a host's daemon.json must contain, and what the running engine needs in order to get there.
 
-The content has three layers: the site's own settings, what mesosctl derives (the bridge, `docker.mirrors` and
-live-restore), and `docker.settings` on top. Each run takes the top layer off and puts it on again, so a key that has
-left the inventory returns to the value beneath it.
+The content has three layers: the site's own settings, what mesosctl derives (the bridge, the image store,
+`docker.mirrors` and live-restore), and `docker.settings` on top. Each run takes the top layer off and puts it on again,
+so a key that has left the inventory returns to the value beneath it.
 """
 
 from __future__ import annotations
@@ -14,9 +14,17 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.frozen import frozen
-from mesosctl.tasks.docker import bridge, containers, daemon_json, live_restore, mtu
+from mesosctl.tasks.docker import bridge, containers, daemon_json, image_store, live_restore, mtu, restart
 from mesosctl.tasks.docker.daemon_json import Settings
-from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, MIRRORS, Needs, find_needs, get_key
+from mesosctl.tasks.docker.daemon_keys import (
+    DATA_ROOT,
+    FEATURES,
+    LIVE_RESTORE,
+    MIRRORS,
+    Needs,
+    find_needs,
+    get_key,
+)
 from mesosctl.tasks.docker.daemon_state import DaemonState, is_free_for_defaults, list_edits, read_state, undo_edits
 from mesosctl.tasks.docker.repository import choose_engine_source
 
@@ -36,6 +44,13 @@ class DaemonChange:
     def list_keys(self, at_least: Needs) -> list[str]:
         return [key for key, needs in self.needs.items() if needs >= at_least]
 
+    def ends_with_reload(self, engine: DockerFacts) -> bool:
+        """Return whether the daemon reloads in the end, for the new settings or to turn live-restore off again."""
+        if not self.restarts:
+            return bool(self.needs) or self.old.declared != self.new.declared
+        keeps_live_restore = self.new.settings.get(LIVE_RESTORE) or "--live-restore" in engine.flags
+        return not (self.drain_reason or keeps_live_restore)
+
 
 def find_file_error(cluster: Cluster, engine: DockerFacts) -> str:
     """Return why no change of daemon.json can be computed, or "" if the file is valid."""
@@ -54,7 +69,11 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
 
     was_stopped_by_interruption = engine.restarting and engine.pending_change
     if engine.running or was_stopped_by_interruption:
-        restarts = bool(change.list_keys(Needs.RESTART))
+        restarts = (
+            bool(change.list_keys(Needs.RESTART))
+            or not engine.running
+            or _prefers_restart(cluster, host, engine, change)
+        )
     else:
         # A stopped engine is started for the inventory's keys, because only a start shows whether it accepts them.
         may_start = bool(engine.path) and choose_engine_source(cluster, facts) != "none"
@@ -63,6 +82,14 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
     if not restarts:
         return change
     return replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
+
+
+def _prefers_restart(cluster: Cluster, host: Host, engine: DockerFacts, change: DaemonChange) -> bool:
+    """Return whether a reload would damage the daemon, while a restart would stop nothing."""
+    if not (engine.is_damaged_by_reload and change.ends_with_reload(engine)):
+        return False
+    stops_something = engine.dependent_units or _explain_drain(cluster, host, engine, change)
+    return not (stops_something or replace(change, restarts=True).ends_with_reload(engine))
 
 
 def plan_first_start(state: DaemonState, engine: DockerFacts) -> DaemonChange:
@@ -84,11 +111,16 @@ def plan_reset(cluster: Cluster, engine: DockerFacts) -> DaemonChange:
     settings = live_restore.remove_setting(_set_mirrors(state, ())).settings
 
     if engine.ours and is_free_for_defaults(cluster, engine):
-        settings = {key: value for key, value in settings.items() if key not in ("bip", "mtu")}
+        settings = {key: value for key, value in settings.items() if key not in ("bip", "mtu", FEATURES)}
     elif engine.has_data and not engine.ours:
         kept = _compare_states(old, DaemonState(settings=settings), engine).list_keys(Needs.NO_DATA)
         settings = undo_edits(settings, list_edits(old.settings, settings, kept))
-    return _compare_states(old, DaemonState(settings=settings), engine)
+    change = _compare_states(old, DaemonState(settings=settings), engine)
+
+    # An interrupted run may have left the site's engine stopped, or running with settings that were never tested.
+    if engine.restarting and engine.pending_change and not engine.ours:
+        return replace(change, restarts=True, drain_reason=restart.explain_unavailable_live_restore(engine))
+    return change
 
 
 def _compute_state(cluster: Cluster, host: Host, facts: Facts, old: DaemonState) -> DaemonState:
@@ -98,6 +130,10 @@ def _compute_state(cluster: Cluster, host: Host, facts: Facts, old: DaemonState)
 
     declared = cluster.merge_docker_settings(host)
     site_settings = undo_edits(old.settings, old.declared, forced=declared)
+
+    store = image_store.choose_store(facts.docker_engine, site_settings, declared)
+    site_settings |= store
+    declared = image_store.keep_store(declared, site_settings, old.settings | store)
 
     derived = replace(old, settings=site_settings | _choose_bridge_settings(cluster, host, facts))
     derived = _set_mirrors(derived, cluster.docker.mirrors)
@@ -164,10 +200,10 @@ def _explain_drain(cluster: Cluster, host: Host, engine: DockerFacts, change: Da
     if keys := change.list_keys(Needs.NO_CONTAINERS):
         return f"Docker cannot change {', '.join(keys)} while containers run"
 
-    restart = f"a change of {', '.join(change.list_keys(Needs.RESTART))} restarts Docker"
+    cause = f"a change of {', '.join(change.list_keys(Needs.RESTART))} restarts Docker"
     is_off_by_flag = "--live-restore" in engine.flags and not engine.has_live_restore_flag
     if engine.swarm or is_off_by_flag or change.new.settings.get(LIVE_RESTORE) is False:
-        return f"{restart}, which stops all containers because live-restore is off"
+        return f"{cause}, which stops all containers because live-restore is off"
     if containers.has_tasks_that_fail_on_restart(cluster, host):
-        return f"{restart}, which the tasks of this distribution of Mesos do not survive"
+        return f"{cause}, which the tasks of this distribution of Mesos do not survive"
     return ""

@@ -8,6 +8,19 @@ from typing import Any, NamedTuple
 LIVE_RESTORE = "live-restore"
 MIRRORS = "registry-mirrors"
 DATA_ROOT = "data-root"
+FEATURES = "features"
+CLASSIC_STORE = {"containerd-snapshotter": False}
+"""The `features` with which Docker stores its images itself."""
+
+_SHORT_FLAGS = {
+    "-b": "--bridge",
+    "-D": "--debug",
+    "-G": "--group",
+    "-H": "--host",
+    "-l": "--log-level",
+    "-p": "--pidfile",
+    "-s": "--storage-driver",
+}
 
 
 class Needs(IntEnum):
@@ -48,7 +61,6 @@ KEYS = {
     "labels": DaemonKey(Needs.RELOAD, default=[]),
     "max-concurrent-downloads": DaemonKey(Needs.RELOAD, default=3),
     "max-concurrent-uploads": DaemonKey(Needs.RELOAD, default=5),
-    "max-download-attempts": DaemonKey(Needs.RELOAD, default=5),
     "shutdown-timeout": DaemonKey(Needs.RELOAD, default=15),
     "default-runtime": DaemonKey(reported_as="DefaultRuntime"),
     "log-driver": DaemonKey(reported_as="LoggingDriver"),
@@ -68,15 +80,16 @@ def get_key(name: str) -> DaemonKey:
 
 def find_competing_flag(name: str, flags: tuple[str, ...]) -> str:
     """Return the flag that makes Docker refuse this key in its file, or ""."""
-    # `--insecure-registry` and `insecure-registries` share only a stem.
-    return next((flag for flag in flags if name.startswith(flag.removeprefix("--")[:-1])), "")
+    # A flag that can be repeated is in the singular, and its key in the plural.
+    spellings = {f"--{name}", f"--{name.removesuffix('s')}", f"--{name.removesuffix('ies')}y"}
+    return next((flag for flag in flags if _SHORT_FLAGS.get(flag, flag) in spellings), "")
 
 
 def find_needs(name: str, old: Any, new: Any, info: dict[str, Any]) -> Needs:
     """Return what the change of one key needs. None is an absent value, and `info` is the output of `docker info`."""
-    if name == "features":
-        old_store, new_store = (_get_store_switch(features) for features in (old, new))
-        store_in_use = "io.containerd.snapshotter" in str(info.get("DriverStatus")) if info else old_store
+    if name == FEATURES:
+        old_store, new_store = (get_store_switch(features) for features in (old, new))
+        store_in_use = reports_containerd_store(info) if info else old_store
         return Needs.RESTART if new_store in (old_store, store_in_use) else Needs.NO_DATA
 
     key = get_key(name)
@@ -84,5 +97,10 @@ def find_needs(name: str, old: Any, new: Any, info: dict[str, Any]) -> Needs:
     return Needs.RESTART if key.needs is Needs.NO_DATA and is_in_effect else key.needs
 
 
-def _get_store_switch(features: Any) -> bool | None:
+def reports_containerd_store(info: dict[str, Any]) -> bool:
+    return "io.containerd.snapshotter" in str(info.get("DriverStatus"))
+
+
+def get_store_switch(features: Any) -> bool | None:
+    """Return whether the value of `features` turns containerd's image store on, or None if it leaves that open."""
     return features.get("containerd-snapshotter") if isinstance(features, dict) else None

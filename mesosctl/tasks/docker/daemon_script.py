@@ -1,7 +1,8 @@
 """Composes the shell code that checks and makes a `DaemonChange`, from the functions of `daemon_script.sh`.
 
 A change is a transaction on one host. It is recorded as pending, the file is written, and the daemon reloads or
-restarts. If the daemon rejects the file, the same steps lead back to the old one.
+restarts. If the daemon rejects the file, or containers or the site's units no longer start, the same steps lead back to
+the old one.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Iterator
 from mesosctl.facts import Facts
 from mesosctl.model.shared_files import DATA_ROOT_DROP_IN
 from mesosctl.resources.program import STATE_DIR, read_compact_script
-from mesosctl.tasks.docker import daemon_json, restart
+from mesosctl.tasks.docker import container_probe, daemon_json, restart
 from mesosctl.tasks.docker.daemon_change import DaemonChange
 from mesosctl.tasks.docker.daemon_json import Settings
 from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, MIRRORS, Needs, find_competing_flag, get_key
@@ -66,24 +67,36 @@ class DaemonScript:
         tests = [f"has_text {sh(path)} {_encode(text)}" for path, text in files.items()]
         return " && ".join(['[ ! -e "$PENDING" ]', *tests, *self._list_confirmations()])
 
-    def format_transaction(self) -> str:
-        """Return the code that makes the change, or takes it back and fails with Docker's message."""
+    def format_transaction(self, *, is_tested: bool = True) -> str:
+        """Return the code that makes the change, or takes it back and fails with the reason.
+
+        Without `is_tested`, the change stays even if containers or units no longer start.
+        """
+        old, new = self._change.old, self._change.new
+        tests = ["keeps_units_running"] if is_tested else []
+        if is_tested and set(self._change.needs) - {LIVE_RESTORE}:
+            tests.insert(0, "keeps_starting_containers")
+
         prepare = " && ".join(self._list_preparation())
-        activate = " && ".join([*self._list_activation(self._change.new), *self._list_confirmations()])
-        commit = " && ".join(self._list_commit(self._change.new))
-        roll_back = " && ".join(self._list_rollback())
-        finish = "release_ports; settle" if self._keeps_containers else ":"
+        activate = " && ".join([*self._list_activation(new), *self._list_confirmations()])
+        accept = " && ".join(["use_new", *tests, *self._list_final_reload(new)])
+        commit = " && ".join(self._list_commit(new))
+        restore = " && ".join([*self._list_final_reload(old), *self._list_commit(old)])
         outcome = "$config is as it was" if self._engine.path else "Docker now runs without them in $config"
 
         lines = [
-            "began=$(date +%s.%6N)",
+            f"{container_probe.read_functions()}use_new() {{ {activate} && return; show_rejection; return 1; }}",
+            f"use_old() {{ {' && '.join(self._list_rollback())}; }}",
+            "began=$(date +%s.%N) is_back= result=1",
             f"{prepare} || exit",
-            f"if {activate}; then {commit} || exit; {finish}; exit; fi",
-            "show_rejection",
-            f"if {roll_back}",
+            f"if {accept}; then {commit} || exit; result=0",
+            f'elif {{ [ -n "$is_back" ] || use_old; }} && {restore}',
             f'then echo "{outcome}. Correct the inventory or that file, and run this again"',
-            'else echo "The previous settings are back, but Docker fails with them too: journalctl -u $service"; fi',
-            f"{finish}; exit 1",
+            'else echo "The previous settings are back, but Docker fails with them too: journalctl -u $service"',
+            'name_stopped_dependents "$service"; fi',
+            restart.RESUME_UNITS,
+            "release_ports; settle || exit" if self._keeps_containers else ":",
+            "exit $result",
         ]
         return "\n".join(lines)
 
@@ -116,20 +129,21 @@ class DaemonScript:
             yield from self._list_drop_in_steps(old)
         else:
             yield from self._list_activation(old)
-        yield from self._list_commit(old)
 
     def _list_activation(self, state: DaemonState) -> Iterator[str]:
         """Yield the steps after which the daemon runs with the settings of a state."""
         yield from self._list_drop_in_steps(state)
         if self._change.restarts:
-            settings = state.settings | self._during_restart
-            yield f"restart_with {self._encode_settings(settings)}"
-            if settings != state.settings:
-                yield f"reload_with {self._encode_settings({LIVE_RESTORE: False} | state.settings)}"
+            yield f"restart_with {self._encode_settings(state.settings | self._during_restart)}"
         elif self._keys or self._change.old.declared != self._change.new.declared:
             yield f"reload_with {self._encode_settings(self._collect_reload_defaults() | state.settings)}"
         else:
             yield ":"
+
+    def _list_final_reload(self, state: DaemonState) -> Iterator[str]:
+        """Yield the step that ends a temporary live-restore. A restart after it would stop the containers."""
+        if state.settings | self._during_restart != state.settings:
+            yield f"reload_with {self._encode_settings({LIVE_RESTORE: False} | state.settings)}"
 
     def _collect_reload_defaults(self) -> Settings:
         """Return Docker's own values for the changed keys, because a reload ignores a key that the file lacks."""
@@ -159,6 +173,8 @@ class DaemonScript:
         yield from (f'store "$S/{name}" {_encode(text)}' for name, text in state.format_records().items())
         if not state.is_created:
             yield "disown_config"
+        awaits_installation = state.declared and not (self._engine.path or self._change.restarts)
+        yield ': >"$UNTESTED"' if awaits_installation else 'rm -f "$UNTESTED"'
         yield 'rm "$PENDING"'
 
     def _encode_settings(self, settings: Settings) -> str:

@@ -1,7 +1,7 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2034,SC2154
 # The steps of a change of daemon.json, which daemon_script.py puts in order. It follows restart.sh and has its
 # variables, and manager. A TEXT is in base64, and is `-` for a file that does not exist.
-PENDING=$S/docker-settings.pending
+UNTESTED=$S/docker-settings.untested
 
 # has_text PATH TEXT
 has_text() { if [ "$2" = - ]; then [ ! -e "$1" ]; else [ "$(base64 -w 0 <"$1")" = "$2" ]; fi; }
@@ -53,7 +53,7 @@ reload_with() {
 
 # restart_with TEXT
 restart_with() {
-	store "$_file" "$1" && control "$manager" restart "$service" >/dev/null 2>&1 || return
+	store "$_file" "$1" && restart_foreign "$manager" "$service" >/dev/null 2>&1 || return
 	for _pause in 1 1 2 4 8 16; do
 		! answers || return 0
 		command sleep $_pause
@@ -61,13 +61,46 @@ restart_with() {
 	return 1
 }
 
-# show_rejection: prints the errors that Docker has logged since `began`.
+# starts_container: fails only if it is certain that a running daemon cannot start one. Sets start_error.
+starts_container() {
+	daemon_pid >/dev/null || return 0
+	start_error=$(probe_container)
+	case $start_error in
+	failed\ *) start_error=${start_error#* } && return 1 ;;
+	unchecked\ *) printf '%s\n' "note: not checked whether Docker starts containers with its new settings, because ${start_error#* }" ;;
+	esac
+}
+
+# keeps_starting_containers: fails if no container starts with the new settings, unless the old ones are no better. Those
+# are tried only now, because an earlier test would have seen the settings of an interrupted run. Sets is_back if they
+# stay in use. The transaction defines use_old and use_new.
+keeps_starting_containers() {
+	! starts_container || return 0
+	new_error=$start_error
+	if use_old && is_back=1 && ! starts_container; then
+		is_back=
+		printf '%s\n' "note: warning: Docker starts no container, with or without the new settings ($new_error)"
+		use_new
+		return
+	fi
+	printf '%s\n' "Docker cannot start a container with the new settings:" "$new_error"
+	return 1
+}
+
+# keeps_units_running: fails if a unit that has stopped with Docker does not run with the new settings.
+keeps_units_running() {
+	start_dependents "$service" && rm -f "$S/$service-units" && return
+	printf '%s\n' "These units do not run with Docker's new settings:$down_units"
+	return 1
+}
+
+# show_rejection: prints the errors that Docker has logged since `began`. The journal accepts only microseconds.
 show_rejection() {
 	echo "Docker did not accept the new settings:"
 	if [ "$manager" = systemd ]; then
 		journalctl --sync
 		# With the log driver journald, the unit's log also has the output of containers, but by another transport.
-		journalctl --quiet -o cat --since "@$began" "_SYSTEMD_UNIT=$service.service" _TRANSPORT=stdout + "UNIT=$service.service"
+		journalctl --quiet -o cat --since "@${began%???}" "_SYSTEMD_UNIT=$service.service" _TRANSPORT=stdout + "UNIT=$service.service"
 	else
 		tail -n 20 /var/log/docker.log
 	fi 2>/dev/null | grep -vE "level=(debug|info|warn)|^$service[.]service: [^J]|^(Start|Stop|Failed to start)" | awk '!seen[$0]++' | tail -n 5

@@ -3,6 +3,7 @@
     docker-settings           the keys of `docker.settings`, each with its value and the value that it has replaced
     docker-settings.created   exists if mesosctl has created daemon.json
     docker-settings.pending   exists until Docker has accepted a change; it has what is needed to take that change back
+    docker-settings.untested  exists until a newly installed engine has started a container with the settings
     docker-mirrors            the registry mirrors that mesosctl has added to the site's
     docker-live-restore       `on` if mesosctl has added live-restore, `declared` if only `docker.settings` has
 
@@ -13,7 +14,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection
-from dataclasses import asdict, field
+from dataclasses import asdict, field, fields
 from typing import Any
 
 from mesosctl.facts.docker import DockerFacts
@@ -21,7 +22,7 @@ from mesosctl.model import Cluster
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.docker import daemon_json
 from mesosctl.tasks.docker.daemon_json import Settings
-from mesosctl.tasks.docker.daemon_keys import get_key
+from mesosctl.tasks.docker.daemon_keys import CLASSIC_STORE, get_key
 
 Edits = dict[str, dict[str, Any]]
 """By key, its values `before` and `after` mesosctl wrote it. None stands for an absent key."""
@@ -56,7 +57,10 @@ def read_state(engine: DockerFacts) -> DaemonState:
     settings = daemon_json.parse(engine.settings)
     if pending := engine.pending_change:
         single_values = [key for key, value in settings.items() if not isinstance(value, list)]
-        return DaemonState(settings=undo_edits(settings, pending["edits"], forced=single_values), **pending["records"])
+        # A later release may have added fields.
+        known = {item.name for item in fields(DaemonState)} - {"settings"}
+        records = {name: value for name, value in pending["records"].items() if name in known}
+        return DaemonState(settings=undo_edits(settings, pending["edits"], forced=single_values), **records)
     return DaemonState(
         settings=settings,
         declared=engine.own_settings,
@@ -92,7 +96,10 @@ def is_free_for_defaults(cluster: Cluster, engine: DockerFacts) -> bool:
     if daemon_json.is_unmanaged(cluster) or daemon_json.find_syntax_error(engine.settings):
         return False
     state = read_state(engine)
-    has_only_own_keys = all(get_key(key).is_automatic or key in state.declared for key in state.settings)
+    has_only_own_keys = all(
+        get_key(key).is_automatic or key in state.declared or value == CLASSIC_STORE
+        for key, value in state.settings.items()
+    )
     return engine.settings is None or (engine.is_config_ours and has_only_own_keys)
 
 

@@ -16,7 +16,8 @@ from mesosctl.model.shared_files import DATA_ROOT_DROP_IN
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Command, File, Resource
 from mesosctl.settings.references import may_contain_secret
-from mesosctl.tasks.docker import daemon_json, restart
+from mesosctl.tasks.common.notes import make_note
+from mesosctl.tasks.docker import container_probe, daemon_json, daemon_notes, restart
 from mesosctl.tasks.docker.daemon_change import DaemonChange, plan_first_start, plan_reset
 from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, Needs
 from mesosctl.tasks.docker.daemon_script import DaemonScript
@@ -52,23 +53,27 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
         reread_by=(engine.service,) if engine.running and change.needs else (),
         files=tuple(File(path=path, content=text) for path, text in script.list_files(change.new).items() if text),
         diff="\n".join(_list_diff_lines(engine.config, change)),
+        goes_first=not engine.path,
         purpose=_describe_change(change, facts),
     )
-    return [command]
+    return [command, *(make_note(*note) for note in daemon_notes.list_notes(engine, change))]
 
 
 def build_first_start(cluster: Cluster, host: Host, facts: Facts, change: DaemonChange) -> list[Resource]:
-    """Return the command that follows an engine's installation, and reverts `docker.settings` if it rejects them."""
+    """Return the command that follows an engine's installation, and reverts `docker.settings` if they do not work."""
     engine = facts.docker_engine
     if engine.path or not change.new.declared:
         return []
 
     preamble = _make_first_start_script(facts, change, engine.settings).preamble
     check, apply = _format_scripts(cluster, host, facts, change, _make_first_start_script)
+    is_running = f"daemon_pid >/dev/null && answers && {check}"
+    # An engine that its package has started needs only the test.
+    shortcut = f'if {is_running} && starts_container; then rm -f "$UNTESTED"; exit; fi\n'
     command = Command(
         name=f"first start of Docker with {engine.config}",
-        check=f"{preamble}daemon_pid >/dev/null && answers && {check}",
-        apply=preamble + apply,
+        check=f'{preamble}[ ! -e "$UNTESTED" ] && {is_running}',
+        apply=preamble + container_probe.read_functions() + shortcut + apply,
         purpose=_describe_change(change, facts),
     )
     return [command]
@@ -82,12 +87,12 @@ def build_reset_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
         return []
 
     script = DaemonScript(facts, change, engine.settings, keeps_drop_in=DATA_ROOT not in change.needs)
-    may_restart = not engine.ours and not restart.explain_unavailable_live_restore(engine)
+    may_restart = not (engine.ours or change.restarts or restart.explain_unavailable_live_restore(engine))
     command = Command(
         name=f"mesosctl's part of {engine.config}",
         check=":",
         apply=":",
-        revert=script.preamble + script.format_transaction(),
+        revert=script.preamble + script.format_transaction(is_tested=False),
         postponed=(engine.service,) if may_restart and change.list_keys(Needs.RESTART) else (),
     )
     if edit := change.old.declared.get(DATA_ROOT):

@@ -70,7 +70,7 @@ def _build_agent_resources(
     if package_names and facts.package_manager:
         # To save time, mesosctl installs all packages with `may_go_early` in one batch, before any other resource. But
         # installing Docker's package also starts the engine. So the package may go early only if it comes from the
-        # distribution, and no settings have to be written first.
+        # distribution, and the engine needs nothing first. For live-restore alone, `goes_first` is enough.
         may_go_early = find_engine_origin(cluster, facts) == "os" and not (desired or awaits_settings)
         proxy = list_package_manager_variables(cluster)
         desired.append(

@@ -5,6 +5,8 @@ if the setting `live-restore` is on in daemon.json, and a running daemon can rel
 restore"). daemon.json belongs to the operator, so this module turns the setting on only for the restart. (The module
 `live_restore` can turn it on permanently.)
 
+Units that require Docker stop with it. The prelude's `restart_foreign` records them, and they are started afterwards.
+
 An agent of Apache Mesos reports its Docker tasks as failed at a restart, even with live-restore. On such an agent, this
 module stops the tasks' old containers after the restart, so that new tasks can replace them.
 
@@ -25,18 +27,22 @@ The resources' shell code uses these names, most of them from `restart.sh` and `
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
 from mesosctl.tasks.common import runtime_programs
+from mesosctl.tasks.common.notes import format_note
 from mesosctl.tasks.docker import containers, daemon_json
 from mesosctl.templates.filters import sh
 
 AGENT_SERVICE = runtime_programs.AGENT.service
 TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
+RESUME_UNITS = '! awaits_units || resume_dependents "$service" || result=1'
 _FINISH = "finish an interrupted restart of Docker"
 
 
@@ -62,8 +68,9 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
     preamble = format_preamble(engine)
     wait_for_containers = AroundRestart(
         name="wait for the containers after Docker has restarted",
-        check=f'{preamble}[ ! -e "$R" ]',
-        apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}release_ports; settle",
+        check=f'{preamble}[ ! -e "$R" ] && ! awaits_units',
+        apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}result=0; {RESUME_UNITS}\n"
+        "release_ports; settle && exit $result",
         # An earlier run may have had another reason for its restart than the caller has.
         purpose=Purpose(Topic.SERVICES, _FINISH, _FINISH) if engine.restarting else None,
     )
@@ -73,30 +80,65 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
         else [service]
     )
 
-    # A stopped engine has no containers to protect. But an earlier run of mesosctl may have begun a restart and ended
-    # before the engine came up (`restarting`). The steps after the restart must then still run.
-    if not engine.running:
-        return [*restart_steps, wait_for_containers] if engine.restarting else [service]
+    # A stopped engine has no containers to protect. But if an interrupted restart has left it so (`restarting`), this
+    # run starts it again, perhaps in an earlier stage.
+    if not (engine.running or engine.restarting):
+        return [service]
 
     survivors = "containers other than tasks" if agent_work_dir else "containers"
+    if engine.dependent_units:
+        survivors = f"the remaining {survivors}"
     must_respond = Obstacle(
         name="Docker is not responding, and its containers would be stopped",
-        check=f"{preamble}! due || {{ answers && {_format_reassurance(engine, survivors)}; }}",
+        check=f"{preamble}! due || {{ answers && {' && '.join(_list_notes(engine, survivors))}; }}",
         apply="echo 'see its log'; false",
     )
-    return [must_respond, *_prepare_restart(engine, preamble, survivors=survivors), *restart_steps, wait_for_containers]
+    before = [*_require_valid_file(engine, preamble), *_prepare_restart(engine, preamble, survivors=survivors)]
+    return [must_respond, *before, *restart_steps, wait_for_containers]
 
 
-def _format_reassurance(engine: DockerFacts, survivors: str) -> str:
-    """Return a shell command with which a dry run notes that the containers survive the restart, if they do."""
+def _require_valid_file(engine: DockerFacts, preamble: str) -> list[Resource]:
+    """Return the check with which Docker 23 and later find a mistake that somebody has since made in daemon.json."""
+    if engine.release < (23, 0) or engine.pending_change or daemon_json.find_syntax_error(engine.settings):
+        return []
+    validate = f'timeout 20 {sh(engine.path)} --validate --config-file "$config" 2>&1'
+    name = f"`dockerd --validate` rejects {engine.config}, so Docker would not start again"
+    is_rejected = f'[ -e "$config" ] && {validate} | grep -q "unable to configure"'
+    return [Obstacle(name=name, check=f"{preamble}! due || ! {{ {is_rejected}; }}", apply=f"{preamble}{validate}")]
+
+
+def _list_notes(engine: DockerFacts, survivors: str) -> Iterator[str]:
+    """Yield shell commands that note what stops with the restart, and what survives it."""
+    yield format_note(describe_dependent_units(engine)) if engine.dependent_units else ":"
     if daemon_json.find_syntax_error(engine.settings) or explain_unavailable_live_restore(engine):
-        return ":"
-    note = f"note: {survivors} keep running while Docker restarts, including those that Mesos has not started"
+        return
+
+    note = f"{survivors} keep running while Docker restarts, including those that Mesos has not started"
     # `hold_ports` can copy only the rules of iptables.
     if daemon_json.parse(engine.settings).get("firewall-backend") == "nftables":
-        note += ", but with Docker's nftables backend their published ports refuse connections for a moment"
-        return f"echo {sh(note)}"
-    return f'if [ "$w" = 0 ]; then echo {sh(note)}; fi'
+        yield format_note(
+            f"{note}, but with Docker's nftables backend their published ports refuse connections for a moment"
+        )
+    else:
+        yield f'if [ "$w" = 0 ]; then {format_note(note)}; fi'
+
+    # A temporary live-restore ends with a reload.
+    if engine.is_damaged_by_reload:
+        yield f"if ! live_restore true && ! in_file true; then {format_note(describe_reload_damage(engine))}; fi"
+
+
+def describe_dependent_units(engine: DockerFacts) -> str:
+    units = ", ".join(engine.dependent_units)
+    return f"Docker's restart also restarts the units that depend on it ({units}), with their containers"
+
+
+def describe_reload_damage(engine: DockerFacts) -> str:
+    return (
+        f"warning: this reloads Docker {engine.version}, which then gives new containers wrong addresses for "
+        "`host-gateway` and its setting `dns`. If you use either, update Docker to 29.3, or run "
+        f"`systemctl restart {engine.service}` afterwards. That restarts the units that depend on Docker, and without "
+        "live-restore it stops all containers"
+    )
 
 
 def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:

@@ -6,6 +6,7 @@
 # must outlive the restart, `sum` is the checksum of daemon.json meanwhile, `before` what it held (absent: no such file).
 # `was_on` exists if the daemon had live-restore although daemon.json lacked it.
 R=$S/docker-restart
+PENDING=$S/docker-settings.pending
 KEY='"live-restore"[[:space:]]*:[[:space:]]*'
 
 # find_config: sets _file, the file behind daemon.json. A device must not be replaced: the host needs its /dev/null.
@@ -36,6 +37,9 @@ due() {
 	esac
 	daemon_pid >/dev/null
 }
+
+# awaits_units: whether units have to be started again. An unfinished change of daemon.json does that itself.
+awaits_units() { [ -e "$S/$service-units" ] && [ ! -e "$PENDING" ] && daemon_pid >/dev/null; }
 
 answers() { timeout 20 "$docker" version >/dev/null 2>&1; }
 

@@ -12,7 +12,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.tasks.docker import daemon_change, daemon_json
+from mesosctl.tasks.docker import daemon_change, daemon_json, image_store
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, Needs, find_competing_flag, get_key
 
@@ -105,7 +105,10 @@ def _refuse_competing_flags(host: str, engine: DockerFacts, change: daemon_chang
     for key in change.new.declared:
         if engine.running and (flag := find_competing_flag(key, engine.flags)):
             what = f"Docker runs with {flag} on its command line, and would reject {key} in {engine.config}"
-            fix = f"remove the flag from Docker's options, run `mesosctl drain {host}`, and restart Docker there"
+            fix = (
+                f"leave {key} out of the inventory. Or remove the flag from Docker's options, which "
+                f"`systemctl cat docker` shows, run `mesosctl drain {host}`, and restart Docker there"
+            )
             yield Problem("docker-settings", (host,), what, fix)
 
 
@@ -123,7 +126,7 @@ def _refuse_harmful_change(host: str, engine: DockerFacts, change: daemon_change
 
     if change.drain_reason and engine.info.get("ContainersRunning"):
         yield Problem("docker-containers", (host,), change.drain_reason, fix)
-    elif change.restarts and engine.running and not (engine.info or engine.pending_change):
+    elif change.list_keys(Needs.RESTART) and engine.running and not (engine.info or engine.pending_change):
         what = "Docker is not responding, so a restart for its new settings might stop containers"
         yield Problem("docker-settings", (host,), what, f"see its log on the host: journalctl -u {engine.service}")
 
@@ -134,7 +137,15 @@ def _advise_on_data(engine: DockerFacts, change: daemon_change.DaemonChange) -> 
     key = get_key(DATA_ROOT)
     source = engine.info.get(key.reported_as) or change.old.settings.get(DATA_ROOT, key.default)
     target = change.new.settings.get(DATA_ROOT, key.default)
-    return f"To keep the data, stop docker.socket and docker.service, and move the content of {source} to {target}"
+    advice = (
+        f"To keep the data, stop docker.socket and docker.service, and move the content of {source} to {target}. "
+        "Containers with named volumes remember the old path, so create them again afterwards"
+    )
+    if engine.dependent_units:
+        advice += f". You will also have to start the units that stop with Docker: {', '.join(engine.dependent_units)}"
+    if images := image_store.describe_images_elsewhere(engine, change.new.settings):
+        advice += f". Note that {images}"
+    return advice
 
 
 def _explain_unusable_engine(engine: DockerFacts) -> str:

@@ -13,7 +13,9 @@ import pytest
 from testinfra.host import Host
 
 from mesosctl.model import Cluster, Role
+from mesosctl.model import Host as Node
 from mesosctl.resources.program import STATE_DIR
+from mesosctl.tasks.docker import container_probe
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import assert_running, assert_starts_at_boot
 
@@ -41,6 +43,21 @@ def test_engine_answers(host: Host) -> None:
     assert_running(host, "docker")
     answer = host.run("docker version --format '{{.Server.Version}}'")
     assert answer.rc == 0, answer.stderr.strip() or "docker is not responding"
+
+
+@check(Role.AGENT, when=has_docker_engine)
+def test_container_starts(host: Host, node: Node, cluster: Cluster) -> None:
+    """The engine starts a container"""
+    if "docker" not in cluster.agent(node).containerizers:
+        pytest.skip("the agent runs no Docker containers")
+    # A request would start a stopped engine, which the previous check reports.
+    if host.run("grep -qs ^dockerd /proc/[0-9]*/comm").rc:
+        pytest.skip("Docker is not running")
+
+    result = container_probe.parse_result(host.run("sh -c %s", container_probe.format_script("docker")).stdout)
+    if result.unchecked:
+        pytest.skip(f"not checked, because {result.unchecked}")
+    assert not result.failure, result.failure
 
 
 @check(Role.AGENT, when=lambda cluster: has_docker_engine(cluster) and bool(cluster.docker.mirrors))

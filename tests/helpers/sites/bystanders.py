@@ -2,7 +2,8 @@
 
 `temporary_lab` brings them, and each test on hosts ends by asserting that they are untouched. There are more inside the
 directories of our services, but only while a command runs that may delete or hand over data: before the first
-`bootstrap` they would be refused, and afterwards tests expect a directory that was reset to be gone.
+`bootstrap` they would be refused, and afterwards tests expect a directory that was reset to be gone. During such a
+command, there is also a unit that requires Docker.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from pathlib import Path
 from mesosctl.lab import Lab
 
 SCRIPT = Path(__file__).with_suffix(".sh").read_bytes()
-DESTRUCTIVE = {"bootstrap", "recover", "remove", "replace", "reset", "restore", "rollback", "upgrade"}
+DESTRUCTIVE = {"bootstrap", "proxy", "recover", "remove", "replace", "reset", "restore", "rollback", "upgrade"}
 
 _labs: dict[str, Lab] = {}
 
@@ -45,7 +46,7 @@ def inside_directories(lab: Lab, command: Sequence[str]) -> Iterator[None]:
         yield
         return
     name = f"bystander-{secrets.token_hex(4)}"
-    _assert_quiet(lab, "enter", name)
+    _assert_quiet(lab, "enter", name, command[0])
     try:
         yield
     finally:

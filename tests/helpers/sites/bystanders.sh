@@ -4,6 +4,7 @@ NOTES=/var/lib/bystanders
 MANIFEST=/var/lib/mesosctl/manifest
 UNIT=mesos-bystander.service
 CONTAINER=mesos-bystander
+DEPENDENT=/etc/systemd/system/bystander-of-docker@.service
 
 # settle FOLDER LIST: a folder with a file, of a user who is none of ours.
 settle() {
@@ -25,6 +26,7 @@ arrive() {
 	printf '%s\n' '[Unit]' Before=ssh.service '[Service]' User=daemon 'ExecStart=/usr/bin/tail -f /dev/null' \
 		'[Install]' WantedBy=multi-user.target >/etc/systemd/system/$UNIT
 	stat -c '%n %a %U:%G %s' /etc/systemd/system/$UNIT >>$NOTES/beside
+	printf '%s\n' '[Unit]' Requires=docker.service After=docker.service '[Service]' 'ExecStart=/bin/sleep infinity' >$DEPENDENT
 	systemctl enable --quiet --now $UNIT
 	systemctl show -p MainPID $UNIT >/run/bystander.pid
 	# It is never started: a running one would change when the engine may be restarted.
@@ -44,8 +46,25 @@ inspect() {
 	[ ! -s $NOTES/container ] || [ -d "/var/lib/docker/containers/$(cat $NOTES/container)" ] || echo "$CONTAINER was removed"
 }
 
-# enter NAME: into the directories of services that are on record, wherever the inventory has put them.
+# start_dependent NAME: a unit that needs Docker. It runs only during a command, because tests stop Docker themselves.
+start_dependent() {
+	[ -f $DEPENDENT ] && systemctl is-active --quiet docker.service || return 0
+	systemctl start "bystander-of-docker@$1" 2>/dev/null && : >"/run/$1"
+}
+
+# stop_dependent NAME: it may be down only if Docker was uninstalled, or if the next run is to start it.
+stop_dependent() {
+	[ -f "/run/$1" ] && rm "/run/$1" || return 0
+	if ! systemctl is-active --quiet "bystander-of-docker@$1" && command -v dockerd >/dev/null; then
+		grep -qs "$1" /var/lib/mesosctl/docker-units || echo "a unit that requires Docker was left stopped"
+	fi
+	systemctl stop "bystander-of-docker@$1" 2>/dev/null
+}
+
+# enter NAME COMMAND: into the directories of services that are on record, wherever the inventory has put them.
 enter() {
+	# For the sake of such a unit, `upgrade` would leave Docker's settings to `bootstrap`.
+	[ "$2" = upgrade ] || start_dependent "$1"
 	[ -f $MANIFEST ] || return 0
 	sed -n -E 's#^(created|adopted) (/(var|srv|data|mnt)(/.*)?)$#\2#p' $MANIFEST | sort -u | while read -r path; do
 		if [ ! -d "$path" ] || [ -L "$path" ]; then continue; fi
@@ -55,6 +74,7 @@ enter() {
 
 # leave NAME: directories that were kept only for the bystanders' sake go with them.
 leave() {
+	stop_dependent "$1"
 	[ -s "$NOTES/$1" ] || return 0
 	compare "$NOTES/$1"
 	sed -n "s#/$1 .*##p" "$NOTES/$1" | sort -r | while read -r path; do

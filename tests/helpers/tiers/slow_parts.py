@@ -64,6 +64,7 @@ FEATURES = {
     "hosts_change": (
         "cluster/test_dependents",
         "cluster/test_editions",
+        "cluster/test_docker_in_use",
         "cluster/test_docker_settings",
         "cluster/test_hosts_differ",
         "cluster/test_mistaken_edits",

@@ -59,10 +59,7 @@ def test_containers_go_on_while_an_engine_restarts() -> None:
 
 def test_an_engine_that_does_not_run_has_no_containers_to_keep() -> None:
     assert names(running=False) == ["service docker"]
-    assert names(running=False, restarting=True) == [
-        "service docker",
-        "wait for the containers after Docker has restarted",
-    ]
+    assert names(running=False, restarting=True) == names()
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,6 @@ def test_chapters_that_the_inventory_or_the_hosts_rule_out_are_listed(cluster):
 
     assert "keys push" in reasons.pop("SSH")
     assert reasons.pop("SELinux") == "the host has no SELinux"
-    assert "example nginx" in reasons.pop("Running a container")
     proxies = ("Proxy", "Wget Proxy", "Docker Proxy", "Maven Proxy", "Git Proxy")
     assert reasons == dict.fromkeys(proxies, "the inventory declares no proxy")
 

@@ -1,0 +1,43 @@
+"""How the test container's outcome is judged, with a fake `docker`. `tests/cluster` has the real engines."""
+
+import subprocess
+
+import pytest
+
+from mesosctl.tasks.docker import container_probe
+
+DOCKER = """#!/bin/sh
+echo "$*" >>calls
+case $1 in
+import) tar -tf - >files; echo "${5#*:}" >tag; echo sha256:abc ;;
+images) cat tag; echo 1; echo 99999999 ;;
+run) [ ! -s error ] || { cat error >&2; exit 125; } ;;
+esac
+"""
+
+
+@pytest.mark.parametrize(
+    ("error", "fails", "is_unchecked"),
+    [
+        ("", False, False),
+        ("error setting rlimit type 7: operation not permitted", True, False),
+        ("authorization denied by plugin opa", False, True),
+    ],
+)
+def test_the_probe_tells_a_fault_from_a_policy_and_cleans_up(tmp_path, error, fails, is_unchecked):
+    (tmp_path / "docker").write_text(DOCKER)
+    (tmp_path / "docker").chmod(0o755)
+    (tmp_path / "error").write_text(error)
+
+    line = subprocess.check_output(["sh", "-c", container_probe.format_script("./docker")], cwd=tmp_path, text=True)
+    result = container_probe.parse_result(line)
+    assert (bool(result.failure), bool(result.unchecked), error in line) == (fails, is_unchecked, True)
+    assert "bin/sh" in (tmp_path / "files").read_text().split()
+
+    # Process 1 stands for another probe that is still running.
+    removed = [call.split(":")[1] for call in (tmp_path / "calls").read_text().splitlines() if call.startswith("rmi")]
+    assert removed == [(tmp_path / "tag").read_text().strip(), "99999999"]
+
+
+def test_silence_is_no_success():
+    assert container_probe.parse_result("").unchecked
