@@ -3,17 +3,26 @@
 from __future__ import annotations
 
 from mesosctl.settings.fields import setting
-from mesosctl.settings.flag_values import parse_duration_seconds
-from mesosctl.settings.kinds import BOOLEAN, Text
+from mesosctl.settings.flag_values import Duration, parse_duration_seconds
+from mesosctl.settings.kinds import BOOLEAN
 from mesosctl.support.frozen import frozen
+
+MISPLACED_BACKUP_KEYS = dict.fromkeys(
+    ("cron", "frequency", "interval", "keep", "retention", "schedule"),
+    "the inventory schedules no backups, so run `mesosctl backup` from cron or a timer, and set `every` to be warned "
+    "when one is overdue",
+)
 
 
 @frozen(kw_only=True)
 class Backups:
     every: str | None = setting(
         None,
-        Text("a duration such as 24hrs, in mins, hrs, days or weeks", r"[1-9][0-9]{0,5}(mins|hrs|days|weeks)"),
-        "How often you run `mesosctl backup`. An overdue backup raises an alert, and a warning in `doctor`.",
+        Duration(
+            "a duration such as 24hrs, in whole mins, hrs, days or weeks", r"[1-9][0-9]{0,5}(mins|hrs|days|weeks)"
+        ),
+        "How often you run `mesosctl backup`; this key schedules nothing. An overdue backup raises an alert, and a "
+        "warning in `doctor`.",
         example="24hrs",
     )
     require_volumes: bool = setting(True, BOOLEAN, "Count only backups that include all persistent volumes.")

@@ -11,7 +11,7 @@ from dataclasses import field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from mesosctl.model.backups import Backups
+from mesosctl.model.backups import MISPLACED_BACKUP_KEYS, Backups
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import (
     CAPABILITIES,
@@ -183,7 +183,9 @@ class DeclaredCluster:
         example="7days",
     )
     """With None, the data of a destroyed volume is deleted at once."""
-    backups: Backups = setting(Backups(), Section(Backups), "When a backup is overdue.")
+    backups: Backups = setting(
+        Backups(), Section(Backups, misplaced=MISPLACED_BACKUP_KEYS), "When a backup is overdue."
+    )
     tasks: TaskLimits = setting(
         TaskLimits(),
         Section(TaskLimits),

@@ -7,31 +7,13 @@ from dataclasses import field
 from typing import Any
 
 from mesosctl.settings import formats as form
+from mesosctl.settings.docker_daemon import DAEMON_SETTINGS
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
-from mesosctl.settings.json_value import JsonValue
-from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, Text, Wrong, one_of
+from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, one_of
 from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
-
-
-def _refuse_underscores(key: str) -> str:
-    if "_" in key:
-        raise Wrong(suggestion=key.replace("_", "-"))
-    return key
-
-
-# Docker starts with any value for these `log-opts`, and only fails when it starts a container.
-_LOG_OPTIONS = {
-    "max-size": Text("a size such as 50m", r"(?=.*[1-9])[0-9]+(\.[0-9]+)? ?[kKmMgGtTpP]?[iI]?[bB]?"),
-    "max-file": Text("a whole number above 0", r"[1-9][0-9]*"),
-}
-DAEMON_SETTINGS = MapOf(
-    Text("a key of Docker's daemon.json", r"[a-z][a-z0-9_-]*", _refuse_underscores),
-    JsonValue(text_keys=("log-opts",), kinds={"data-root": form.DIRECTORY, "live-restore": BOOLEAN, **_LOG_OPTIONS}),
-    "a mapping with the keys of Docker's daemon.json",
-)
 
 
 @frozen(kw_only=True)

@@ -9,11 +9,11 @@ from typing import Any
 
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
-from mesosctl.model.docker import DAEMON_SETTINGS
 from mesosctl.model.mesos import CONTAINERIZERS
 from mesosctl.model.ssh import SSH, Ssh
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
+from mesosctl.settings.docker_daemon import DAEMON_SETTINGS
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import FlagValue
 from mesosctl.settings.kinds import Choice, Integer, ListOf, MapOf

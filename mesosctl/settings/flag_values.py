@@ -25,17 +25,17 @@ from mesosctl.settings.kinds import Boolean, Choice, Free, ScalarKind, Text, Wro
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
 UNITS = ("ns", "us", "ms", "secs", "mins", "hrs", "days", "weeks")
-_UNIT_SUGGESTIONS = {
-    "s": "secs",
-    "sec": "secs",
-    "m": "mins",
-    "min": "mins",
-    "h": "hrs",
-    "hr": "hrs",
-    "d": "days",
-    "": "secs",
+_UNIT_SPELLINGS = {
+    **{unit: unit for unit in UNITS},
+    **dict.fromkeys(("s", "sec", "second", "seconds"), "secs"),
+    **dict.fromkeys(("m", "min", "minute", "minutes"), "mins"),
+    **dict.fromkeys(("h", "hr", "hour", "hours"), "hrs"),
+    **dict.fromkeys(("d", "day"), "days"),
+    **dict.fromkeys(("w", "week"), "weeks"),
 }
-"""Common abbreviations of units that Mesos does not accept, and the unit to suggest for each."""
+"""Mesos' unit for each common spelling."""
+_COMMON_DURATION = rf"([0-9]*\.?[0-9]+) *({'|'.join(_UNIT_SPELLINGS)})"
+_PERIODS = {"hourly": "1hrs", "daily": "24hrs", "weekly": "7days"}
 _DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(UNITS)})"
 _SECONDS_PER_UNIT = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
 
@@ -49,18 +49,33 @@ def parse_duration_seconds(text: str) -> float | None:
     return float(text.removesuffix(unit)) * _SECONDS_PER_UNIT[unit]
 
 
-class _Duration(Text):
+def _respell_duration(text: str) -> str:
+    """Return a duration such as `24h` in Mesos' syntax, and any other text unchanged."""
+    match = re.fullmatch(_COMMON_DURATION, text)
+    return match[1] + _UNIT_SPELLINGS[match[2]] if match else text
+
+
+class _MesosDuration(Text):
     """A duration in Mesos' syntax. For a near miss such as `15s`, the error suggests `15secs`."""
 
-    def __init__(self) -> None:
-        super().__init__(f"a duration such as 15secs, in {', '.join(UNITS)}", _DURATION)
+    def __init__(self, expected: str = "", pattern: str = _DURATION) -> None:
+        super().__init__(expected or f"a duration such as 15secs, in {', '.join(UNITS)}", pattern)
 
     def parse(self, text: str) -> Any:
-        match = re.fullmatch(r"([0-9.]+) *([a-z]*)", text.lower())
-        if match and not re.fullmatch(self.pattern, text):
-            unit = match[2] if match[2] in UNITS else _UNIT_SUGGESTIONS.get(match[2])
-            raise Wrong(suggestion=f"{match[1]}{unit}" if unit else "")
-        return super().parse(text)
+        if re.fullmatch(self.pattern, text):
+            return text
+        guesses = (_respell_duration(text.lower()), _PERIODS.get(text.lower(), ""), f"{text}secs")
+        raise Wrong(suggestion=next((guess for guess in guesses if re.fullmatch(self.pattern, guess)), ""))
+
+
+class Duration(_MesosDuration):
+    """A duration in one of the inventory's own keys, which reads `24h` or `24 hours` as `24hrs`."""
+
+    def parse(self, text: str) -> Any:
+        return super().parse(_respell_duration(text))
+
+    def schema(self) -> dict[str, Any]:
+        return {"type": "string", "pattern": f"^{_COMMON_DURATION}$"}
 
 
 class _BooleanFlag(ScalarKind):
@@ -74,7 +89,7 @@ class _BooleanFlag(ScalarKind):
 
 KINDS: Mapping[str, ScalarKind] = {
     "boolean": _BooleanFlag(),
-    "duration": _Duration(),
+    "duration": _MesosDuration(),
     "integer": Text("a whole number", r"[+-]?[0-9]+"),
     "number": Text("a number", r"[+-]?[0-9]*\.?[0-9]+"),
     "size": Text("a size such as 32MB, in B, KB, MB, GB, TB", r"[0-9]+[KMGT]?B"),
@@ -86,7 +101,7 @@ KINDS: Mapping[str, ScalarKind] = {
 A validator is called a "kind", and raises `Wrong` for an invalid value. `Text(description, pattern)` is a validator
 that accepts the texts that match a regular expression.
 """
-DURATION = KINDS["duration"]
+DURATION = Duration()
 SIZE = KINDS["size"]
 
 LIBPROCESS_SWITCHES = frozenset(

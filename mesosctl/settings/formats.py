@@ -426,6 +426,14 @@ class TarballFile(Text):
         return str(file.absolute())
 
 
+class _UnpinnedPackage(Text):
+    def parse(self, text: str) -> Any:
+        name, _, version = text.partition("=")
+        if version:
+            raise Wrong("`packages` cannot pin a version", suggestion=name.rstrip("<> "))
+        return super().parse(text)
+
+
 class ResourceValue(Kind):
     """Reads the amount of a Mesos resource: a number, ranges such as `[31000-32000]`, or a set such as `{a,b}`."""
 
@@ -517,7 +525,9 @@ HTTP_URL = Text("an http or https address", parse=parse_http_url)
 MIRROR = Text("an address such as https://mirror.example.com:5000", parse=parse_mirror)
 PACKAGE = Text("a package name", r"[A-Za-z0-9][A-Za-z0-9.+_:~-]*(=[A-Za-z0-9.+_:~-]+)?")
 # apt takes a final hyphen as a request to remove the package.
-PACKAGE_NAME = Text("a plain package name such as nfs-common", r"[A-Za-z0-9]([A-Za-z0-9.+_-]*[A-Za-z0-9+])?")
+PACKAGE_NAME = _UnpinnedPackage(
+    "a plain package name such as nfs-common", r"[A-Za-z0-9]([A-Za-z0-9.+_-]*[A-Za-z0-9+])?"
+)
 REPOSITORY = Text(
     "an http or https address, for apt with suite and components", r"https?://[^\s\[\]]+( [A-Za-z0-9./_-]+)*"
 )

@@ -84,7 +84,7 @@ class InvalidInventory(InventoryError):
         super().__init__(f"{count} error{'s' if count != 1 else ''}\n{details}", where=str(file))
 
 
-def find_closest_match(word: str, choices: Iterable[str]) -> str:
+def find_closest_match(word: str, choices: Iterable[str], *, min_similarity: float = 0.7) -> str:
     """Return the choice that a mistyped word most resembles, or "" if none is close. Ignores case and punctuation."""
     import difflib
 
@@ -92,7 +92,7 @@ def find_closest_match(word: str, choices: Iterable[str]) -> str:
         return re.sub(r"[^a-z0-9]", "", text.lower())
 
     by_normalized = {normalize(choice): choice for choice in choices}
-    matches = difflib.get_close_matches(normalize(word), by_normalized, n=1, cutoff=0.7)
+    matches = difflib.get_close_matches(normalize(word), by_normalized, n=1, cutoff=min_similarity)
     return by_normalized[matches[0]] if matches else ""
 
 

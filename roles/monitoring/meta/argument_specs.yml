@@ -68,8 +68,8 @@ argument_specs:
             options:
               every:
                 type: str
-                description: 'How often you run C(mesosctl backup). An overdue backup raises an alert, and
-                  a warning in C(doctor). Example: C(24hrs).'
+                description: 'How often you run C(mesosctl backup); this key schedules nothing. An overdue
+                  backup raises an alert, and a warning in C(doctor). Example: C(24hrs).'
           bundle:
             type: str
             description: 'A bundle from C(mesosctl bundle create), for hosts without internet. All commands
