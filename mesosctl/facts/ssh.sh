@@ -38,7 +38,7 @@ report_keys_of() {
 	# sshd may have read another file when the keys were installed. Like sshd, this reads with the account's rights.
 	for _file in "$_path" "$_home/.ssh/authorized_keys"; do
 		if [ "$_file" != none ] && { [ "$1" != root ] || [ -f "$_file" ]; }; then
-			_text=$(as_owner "$_ids" sed -n '/^# BEGIN mesosctl operator$/,/^# END mesosctl operator$/ { /^[^#]/p; }' "$_file" 2>/dev/null)
+			_text=$(list_operator_keys "$_ids" "$_file" 2>/dev/null)
 			while [ -n "$_text" ]; do
 				_line=${_text%%"$nl"*}
 				note operator_key "$1:$_line"
@@ -47,6 +47,18 @@ report_keys_of() {
 		fi
 		[ "$_file" != "$_home/.ssh/authorized_keys" ] || break
 	done
+}
+
+# list_operator_keys UID:GID FILE: prints the keys in the operators' block. If an edit such as `sort` has left none of ours
+# in it, their comments identify them.
+# shellcheck disable=SC2016 # the program is for awk
+list_operator_keys() {
+	as_owner "$1" awk '
+		/^# (BEGIN|END) mesosctl / { inside = $0 == "# BEGIN mesosctl operator"; has_block += inside }
+		!/^[^#]/ { next }
+		inside { print; if (/ mesosctl-/) has_keys = 1 }
+		/ mesosctl-[^ ]+ [^ ]+@[^ ]+$/ { scattered = scattered $0 "\n" }
+		END { if (has_block && !has_keys) printf "%s", scattered }' "$2"
 }
 report_keys_of root
 [ "$ssh_user" = root ] || report_keys_of "$ssh_user"

@@ -24,7 +24,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.ssh import accounts
-from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
+from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys, split_key_line
 
 # This script is appended to `accounts.sh`, which defines `each_file`, `list_keys` and `$settings`. The first command
 # prints the keys of every authorized_keys file. The second command picks AuthorizedKeysCommand from sshd's settings,
@@ -180,9 +180,5 @@ def _list_own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
 
 def _strip_options(line: str) -> str:
     """Return a line of authorized_keys without the options before the key. The comment is kept."""
-    key = extract_key(line)
-    if not key:
-        return line
-    base64_text = key.rpartition(" ")[2]
-    comment = line.rpartition(base64_text)[2]
-    return key + comment
+    _, key, comment = split_key_line(line)
+    return f"{key} {comment}".strip()

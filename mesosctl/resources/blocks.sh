@@ -40,7 +40,7 @@ read_block() {
 	# Without its last line, the block would seem to reach to the end of the file, and other people's lines would be lost.
 	case "$_block_present" in
 	"" | *"$nl$_block_end") ;;
-	*) fail "$1" "$_block_path has the line '$2' but not the line '$_block_end' that ends it; add or remove it by hand" ;;
+	*) fail "$1" "$_block_path has the line '$2' but not the line '$_block_end' that ends it; add it directly below mesosctl's lines, above any of yours" ;;
 	esac
 	ignore_site_lines "$1"
 }

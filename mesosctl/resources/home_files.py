@@ -23,6 +23,8 @@ class HomeBlock(Block):
 
     A revert always fails in that case.
     """
+    own_keys: str = ""
+    """For authorized_keys: an awk pattern for the keys that may be deleted. Other lines are moved out of the block."""
 
 
 @frozen(kw_only=True)

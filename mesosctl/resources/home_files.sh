@@ -17,17 +17,17 @@ as_owner() {
 
 # --- Resources ---
 
-# home_block INDEX PATH UID:GID HOME WARNING MODE BEGIN END CONTENT: like `block`, for a file of an account.
+# home_block INDEX PATH UID:GID HOME WARNING MODE BEGIN END CONTENT [OWN_KEYS]: like `block`, for a file of an account.
 home_block() {
 	home_open "$@" || return 0
-	_block_path=$2 _block_begin=$7 _block_end=$8
+	_block_path=$2 _block_begin=$7 _block_end=$8 _own_keys=${10-}
 	_block_range="\\|^$7\$|,\\|^$8\$|" _block_wanted=$9 _block_present= _block_open_mode=
 	case $_home_text in *"$7"*) _block_present=$(printf %s "$_home_text" | sed -n "${_block_range}p") ;; esac
 
 	# Without its last line, the block would seem to reach to the end of the file, and other people's lines would be lost.
 	case "$_block_present" in
 	"" | *"$nl$8") ;;
-	*) home_give_up "$2 has the line '$7' but not the line '$8' that ends it; add or remove it by hand"; return ;;
+	*) home_give_up "$2 has the line '$7' but not the line '$8' that ends it; add it directly below mesosctl's lines, above any of yours"; return ;;
 	esac
 	ignore_site_lines "$1"
 
@@ -40,6 +40,9 @@ home_block() {
 
 	home_check_writable || return 0
 	announce_block "$1"
+	if [ -n "$_own_keys" ] && [ -n "$_block_present" ] && printf '%s\n' "$_block_present" | strip_key_block | grep -q '^[^#]'; then
+		say "$1" note "$2 has other keys in the block '$7'; they are kept, and move out of that block"
+	fi
 	if is_dry_run; then say "$1" pending "$_why"; return; fi
 	home_change_block "$1" "$2" "$6" "$8" || return 0
 	say "$1" changed "$_why"

@@ -571,7 +571,7 @@ def _format_home_file(item: HomeBlock | HomeFile | HomeFileReverted, warning: st
 
 def _compile_home_block(item: HomeBlock, text: str, index: int, warning: str) -> str:
     """Return the call that sets the block in an account's file to `text`. An empty `text` removes the block."""
-    words = _quote_words(_format_mode(item), *_format_markers(item), text)
+    words = _quote_words(_format_mode(item), *_format_markers(item), text, item.own_keys)
     return f"home_block {index} {_format_home_file(item, warning)} {words}"
 
 

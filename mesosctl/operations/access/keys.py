@@ -27,7 +27,13 @@ from mesosctl.operations.preconditions import require_all_hosts_selected
 from mesosctl.resources.types import Resource
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.ssh import accounts
-from mesosctl.tasks.ssh.keys import build_operator_key_cleanup, build_own_resources, extract_key, list_revoked_keys
+from mesosctl.tasks.ssh.keys import (
+    build_operator_key_cleanup,
+    build_own_resources,
+    extract_key,
+    list_revoked_keys,
+    split_key_line,
+)
 from mesosctl.tasks.ssh.policy import uses_operator_key
 
 ACCESS = tasks.get_stage("access")
@@ -158,7 +164,11 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
             )
         old = context.cluster.keys
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
-        return _plan_key_change(context, replace(key_files.PLACEHOLDER_KEYS, replaced=replaced), REPLACEMENT_STEPS)
+        # With the old key's comment, the plan shows the options that the new key will inherit.
+        _, _, comment = split_key_line(old.operator_public)
+        successor = f"{key_files.PLACEHOLDER_KEYS.operator_public} {comment}".strip()
+        keys = replace(key_files.PLACEHOLDER_KEYS, operator_public=successor, replaced=replaced)
+        return _plan_key_change(context, keys, REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         # Skip the usual final check that the apps still work. That check asks Marathon through SSH, and this operation

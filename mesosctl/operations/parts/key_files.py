@@ -45,7 +45,7 @@ from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks.identity import servers
-from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
+from mesosctl.tasks.ssh.keys import OPERATOR_COMMENT, extract_key, list_revoked_keys
 from mesosctl.tasks.ssh.policy import uses_operator_key
 
 if TYPE_CHECKING:
@@ -326,7 +326,9 @@ def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[
 
     if not keys_of_servers:
         return ()
-    return tuple(line for line in keys_of_servers[0] if all(line in lines for lines in keys_of_servers))
+    # A key of the site that has got into the block must not spread to other hosts.
+    candidates = (line for line in keys_of_servers[0] if OPERATOR_COMMENT in line)
+    return tuple(line for line in candidates if all(line in lines for lines in keys_of_servers))
 
 
 def _adopt_successor(path: Path, cluster_name: str) -> None:

@@ -2,7 +2,11 @@
 
 # home_change_block INDEX PATH MODE END: replaces the file's block with _block_wanted, or removes the block.
 home_change_block() {
-	_home_new=$(printf %s "$_home_text" | strip_block && echo .) || fail "$1" "cannot edit $2"
+	if [ -n "$_own_keys" ] && [ -n "$_block_present" ]; then
+		_home_new=$(printf %s "$_home_text" | strip_key_block && echo .)
+	else
+		_home_new=$(printf %s "$_home_text" | strip_block && echo .)
+	fi || fail "$1" "cannot edit $2"
 	_home_new=${_home_new%.}
 	_block_former_mode=${manifest#*"mode $2 "}
 	if [ "$_block_former_mode" = "$manifest" ]; then _block_former_mode=; else _block_former_mode=${_block_former_mode%%"$nl"*}; fi

@@ -73,9 +73,14 @@ def build_program(keys: str, *, is_thorough: bool) -> str:
     changes. With `is_thorough` they also search all accounts of a directory service such as LDAP. That is too slow to
     do in every `mesosctl plan`.
     """
-    encoded = sorted({key.replace("+", "[+]") for key in _ENCODED_KEY.findall(keys)})
+    encoded = list_key_patterns(keys)
     pattern = f"[[:blank:]]({'|'.join(encoded)})([[:space:]]|$)" if encoded else _NO_LINE
     return _build_program_for_pattern(pattern, is_thorough=is_thorough)
+
+
+def list_key_patterns(keys: str) -> list[str]:
+    """Return a regular expression for the base64 text of each public key in `keys`."""
+    return sorted({key.replace("+", "[+]") for key in _ENCODED_KEY.findall(keys)})
 
 
 def _build_program_for_pattern(pattern: str, *, is_thorough: bool) -> str:

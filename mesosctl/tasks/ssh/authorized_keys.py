@@ -18,9 +18,11 @@ NO_FILE = "none"
 
 
 def build_block(
-    user_name: str, facts: Facts, *, name: str, lines: str, purpose: Purpose, must_succeed: bool
+    user_name: str, facts: Facts, *, name: str, lines: str, own_keys: str, purpose: Purpose, must_succeed: bool
 ) -> list[Resource]:
     """Return the resources that put `lines` into the block `name` in a user's authorized_keys.
+
+    `own_keys` is a pattern for the block's present lines that may be deleted.
 
     Without `must_succeed`, a file that cannot be written only causes a warning. If sshd reads no file at all for the
     user, the resources only print a note.
@@ -44,6 +46,7 @@ def build_block(
             path=path,
             name=name,
             content=content,
+            own_keys=own_keys,
             mode="0600" if is_in_home else "0644",
             writer=user if is_in_home and not user.is_root else None,
             warning_if_unwritable="" if must_succeed else warning,

@@ -15,7 +15,7 @@ import re
 from collections.abc import Iterable
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Keys, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Resource
@@ -29,6 +29,10 @@ from mesosctl.templates import render
 from mesosctl.templates.filters import environment_file, sh
 
 TITLE = "SSH"
+
+# The comments by which mesosctl tells its keys from others in a block. An operator's key also names the operator.
+OPERATOR_COMMENT = " mesosctl-"
+_NODE_COMMENT_PATTERN = " mesosctl-[^ ]+ *$"
 
 _KNOWN_HOSTS = Purpose(
     Topic.ACCESS, "trust the SSH host keys of the cluster's hosts", "forget the cluster's SSH host keys"
@@ -102,7 +106,7 @@ def build_own_key_removal(cluster: Cluster, host: Host, facts: Facts) -> list[Re
 
 def has_own_operator_key(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether the account that mesosctl logs in to has this machine's operator key."""
-    present = facts.ssh.operator_keys.get(_get_login_name(host, facts), ())
+    present = _list_present_operator_keys(cluster, host, facts)
     return extract_key(cluster.keys.operator_public) in map(extract_key, present)
 
 
@@ -120,13 +124,20 @@ def _get_login_name(host: Host, facts: Facts) -> str:
     return facts.ssh.login or host.ssh.user
 
 
+def _list_present_operator_keys(cluster: Cluster, host: Host, facts: Facts) -> list[str]:
+    """Return the lines of the SSH user's operator block, without the site's own keys that have got into it."""
+    known = set(map(extract_key, f"{cluster.keys.operator_public}\n{cluster.keys.replaced}".splitlines()))
+    lines = facts.ssh.operator_keys.get(_get_login_name(host, facts), ())
+    return [line for line in lines if OPERATOR_COMMENT in line or extract_key(line) in known]
+
+
 def _build_operator_access(cluster: Cluster, host: Host, facts: Facts, *, must_succeed: bool) -> list[Resource]:
     """Return the resources that authorize all operators' keys for the account that mesosctl logs in to."""
     keys = cluster.keys
 
     # Keep the keys that the host already has, so that one operator's run does not lock out another operator. That holds
     # even if the cluster should have no operator keys, because no other login has been proven here.
-    present = facts.ssh.operator_keys.get(_get_login_name(host, facts), ())
+    present = _list_present_operator_keys(cluster, host, facts)
     if uses_operator_key(cluster):
         # `colleagues` are the operator keys that the cluster's servers accept. With them, a new host accepts everybody.
         lines = merge_operator_keys((*present, *keys.colleagues), keys.operator_public, keys.replaced)
@@ -137,7 +148,7 @@ def _build_operator_access(cluster: Cluster, host: Host, facts: Facts, *, must_s
 
 def _build_operator_key_removal(cluster: Cluster, host: Host, facts: Facts, *, removed: str) -> list[Resource]:
     """Return the resources that take the keys in `removed` out of the SSH user's block, or [] if it has none."""
-    present = facts.ssh.operator_keys.get(_get_login_name(host, facts), ())
+    present = _list_present_operator_keys(cluster, host, facts)
     remaining = merge_operator_keys(present, own="", replaced=removed)
     if not cluster.ssh_keys.manages_authorized_keys or remaining == merge_operator_keys(present, own="", replaced=""):
         return []
@@ -148,12 +159,32 @@ def _build_operator_block(
     cluster: Cluster, host: Host, facts: Facts, *, lines: str, must_succeed: bool
 ) -> list[Resource]:
     user = _get_login_name(host, facts)
-    before = set(map(extract_key, facts.ssh.operator_keys.get(user, ())))
+    present = _list_present_operator_keys(cluster, host, facts)
+    before = set(map(extract_key, present))
     after = set(map(extract_key, lines.splitlines()))
     purpose = _describe_operator_change(cluster, user, before, after)
+
+    lines = _inherit_options(cluster.keys, present, lines)
+    with_other_comments = "\n".join(line for line in present if OPERATOR_COMMENT not in line)
+    own_keys = "|".join((OPERATOR_COMMENT, *accounts.list_key_patterns(with_other_comments)))
     return authorized_keys.build_block(
-        user, facts, name="operator", lines=lines, purpose=purpose, must_succeed=must_succeed
+        user, facts, name="operator", lines=lines, own_keys=own_keys, purpose=purpose, must_succeed=must_succeed
     )
+
+
+def _inherit_options(keys: Keys, present: list[str], lines: str) -> str:
+    """Return `lines`, in which this machine's new key has the options of its previous key, such as `from="…"`.
+
+    During a rotation, this machine has both keys. Once the previous key is revoked, its comment shows whose it was.
+    """
+    own_lines = keys.operator_public.splitlines()
+    for line in present:
+        options, key, comment = split_key_line(line)
+        is_own = key in map(extract_key, own_lines)
+        was_own = comment and keys.operator_public.endswith(f" {comment}") and key in keys.replaced
+        if options and (is_own or was_own):
+            return "\n".join(f"{options} {new}" if new == own_lines[-1] else new for new in lines.splitlines())
+    return lines
 
 
 def _describe_operator_change(cluster: Cluster, user: str, before: set[str], after: set[str]) -> Purpose:
@@ -188,7 +219,13 @@ def _build_node_access(cluster: Cluster, facts: Facts, *, must_succeed: bool) ->
     )
     lines = _format_node_key_lines(cluster)
     return authorized_keys.build_block(
-        "root", facts, name="nodes", lines=lines, purpose=purpose, must_succeed=must_succeed
+        "root",
+        facts,
+        name="nodes",
+        lines=lines,
+        own_keys=_NODE_COMMENT_PATTERN,
+        purpose=purpose,
+        must_succeed=must_succeed,
     )
 
 
@@ -207,10 +244,17 @@ def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
 
 def extract_key(line: str) -> str:
     """Return the key's type and base64 text in a line of authorized_keys, without options and comment."""
-    # Empty all quoted option values first, because they could contain text that looks like a key.
-    without_quoted_text = re.sub(r'"(?:\\"|[^"])*"', '""', line)
+    return split_key_line(line)[1]
+
+
+def split_key_line(line: str) -> tuple[str, str, str]:
+    """Return the options, the key and the comment in a line of authorized_keys. Other text counts as a bare key."""
+    # Cover all quoted option values first, because they could contain text that looks like a key.
+    without_quoted_text = re.sub(r'"(?:\\"|[^"])*"', lambda quoted: '"' * len(quoted[0]), line)
     match = re.search(r"(?:^|\s)([\w.@-]+)[ \t]+(AAAA\S+)", without_quoted_text)
-    return f"{match[1]} {match[2]}" if match else line.strip()
+    if not match:
+        return "", line.strip(), ""
+    return line[: match.start()].strip(), f"{match[1]} {match[2]}", line[match.end() :].strip()
 
 
 @once_per_cluster
