@@ -34,6 +34,8 @@ class SourceFacts:
     """The sources that the host has now."""
     added: tuple[SourceResult, ...] = ()
     """The sources that `bootstrap` will add."""
+    acme_awaits: tuple[str, ...] = ()
+    """If no source has the ACME client yet: the packages with which `bootstrap` will first add repositories."""
     unavailable_packages: tuple[str, ...] = ()
     """The packages that the host lacks, and cannot install from the sources that work."""
     error: str = ""

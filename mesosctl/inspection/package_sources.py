@@ -24,6 +24,7 @@ from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker.repository import find_engine_origin
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.packages.balancers import ACME_CLIENT
+from mesosctl.tasks.packages.extra import list_repository_packages
 from mesosctl.tasks.proxy import package_managers
 from mesosctl.templates.filters import sh
 
@@ -54,6 +55,7 @@ def build_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str
         "manager": facts.package_manager or "",
         "names": " ".join(names),
         "uncertain_names": " ".join(name for name in names if name in uncertain_names),
+        "source_packages": " ".join(list_repository_packages(cluster, host)),
         "added_source": f"{cluster.docker.repository}/" if needs_docker_repository else "",
         "manager_proxy": "; ".join(exports),
         "proxy_ca": "".join(cluster.proxy.authorities),
@@ -91,10 +93,17 @@ def parse_answer(answer: PrintedValues) -> SourceFacts:
         errors = (line for line in answer.all("apt_update") if line.startswith("E: ") and "cdrom:" not in line)
         error = next(errors, "").removeprefix("E: ")
 
+    # Of mesosctl's own packages, only the ACME client needs a further repository. It is installed after `packages`.
+    unavailable = list(answer.all("unavailable"))
+    acme_awaits = tuple(answer.all("source_package")) if ACME_CLIENT in unavailable else ()
+    if acme_awaits:
+        unavailable.remove(ACME_CLIENT)
+
     return SourceFacts(
         own=(*apt_sources, *map(_parse_result, sorted(answer.all("repository")))),
         added=tuple(map(_parse_result, answer.all("added"))),
-        unavailable_packages=tuple(answer.all("unavailable")),
+        unavailable_packages=tuple(unavailable),
+        acme_awaits=acme_awaits,
         error=_CREDENTIALS.sub("", error),
     )
 

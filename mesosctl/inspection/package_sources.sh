@@ -4,6 +4,7 @@
 #   manager          apt, dnf or yum
 #   names            the packages that bootstrap installs from the host's own sources
 #   uncertain_names  those of them that may be unavailable although every source works
+#   source_packages  the inventory's packages that add a source
 #   added_source     the address of a source that bootstrap will add
 #   manager_proxy    shell code that exports the proxy's variables
 #   proxy_ca         the certificates of a proxy that intercepts TLS
@@ -169,6 +170,9 @@ try_dnf_sources() {
 		tell error "$manager makecache has not finished within 600 seconds"
 	else
 		list_unavailable dnf_can_install | tell_lines unavailable
+		[ -z "$source_packages" ] || for _package in $(missing "$manager" "$source_packages"); do
+			if dnf_can_install "$_package"; then tell source_package "$_package"; fi
+		done
 	fi
 }
 

@@ -100,6 +100,10 @@ def _find_dead_neighbour(view: HostView, source: SourceResult) -> SourceResult |
 def _report_unavailable_packages(view: HostView) -> Iterator[Problem]:
     sources = view.facts.sources
     all_work = not any(source.error for source in sources.own)
+    if sources.acme_awaits and not any("epel" in name for name in sources.acme_awaits):
+        message = f"no enabled repository has the package {ACME_CLIENT} yet"
+        yield view.warning(CHECK, message, f"enable EPEL, unless {' or '.join(sources.acme_awaits)} adds one with it")
+
     others = []
     for package in sources.unavailable_packages:
         message = f"no enabled repository has the package {package}"
@@ -107,7 +111,7 @@ def _report_unavailable_packages(view: HostView) -> Iterator[Problem]:
             fix = "update the kernel (dnf update), and reboot"
             yield view.error(CHECK, f"{message}, which Docker needs for the running kernel", fix)
         elif package == ACME_CLIENT and view.facts.family == "redhat":
-            fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release"
+            fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux, add epel-release to `packages`"
             yield view.error(CHECK, message, fix)
         else:
             others.append(package)

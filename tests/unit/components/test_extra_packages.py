@@ -49,3 +49,10 @@ def test_no_removal_can_be_accepted_for_a_listed_package(cluster, name, may_be_a
     facts = replace(make_typical_facts("debian"), packages=PackageFacts(removed=("other",), removed_for=(name,)))
     [refusal] = find_refusals(cluster, {"a": facts})
     assert refusal.may_be_accepted is may_be_accepted
+
+
+def test_packages_that_add_repositories_are_installed_first_and_one_by_one(cluster):
+    listed = replace(cluster, packages=("htop", "epel-release", "libreport", "lsb-release", "pgdg-redhat-repo"))
+    resources = extra.resources(listed, listed.host("m"), make_typical_facts("redhat"))
+    others = ("htop", "libreport", "lsb-release", "unzip", "git")
+    assert [item.names for item in resources] == [("epel-release",), ("pgdg-redhat-repo",), others]

@@ -123,3 +123,20 @@ def test_apts_failures_are_matched_with_its_sources(address: str, output: str, e
     for line in output.splitlines():
         answer.add_line(f"N apt_update {line}")
     assert parse_answer(answer) == SourceFacts(own=(SourceResult(address=address, place="list:1", error=error),))
+
+
+@pytest.mark.parametrize(
+    ("lines", "severity"),
+    [
+        (["unavailable dehydrated"], Severity.ERROR),
+        (["unavailable dehydrated", "source_package epel-release"], Severity.OK),
+        (["unavailable dehydrated", "source_package company-repo"], Severity.WARNING),
+        (["source_package company-repo"], Severity.OK),
+        ([f"unavailable {MODULES}", "source_package epel-release"], Severity.ERROR),
+    ],
+)
+def test_the_acme_client_may_come_from_a_repository_that_will_be_added(lines: list[str], severity: Severity) -> None:
+    answer = PrintedValues("n")
+    for line in lines:
+        answer.add_line(f"n {line}")
+    assert [result.severity for result in judge(replace(parse_answer(answer), own=(MIRROR,)), ROCKY_10)] == [severity]
