@@ -18,9 +18,10 @@ An ITEM has the fields of `ToolSetting` for `show`, and of `Route` for `test`. `
 from __future__ import annotations
 
 import re
+import shlex
 import shutil
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from functools import partial
 from pathlib import Path
 
@@ -54,7 +55,7 @@ from mesosctl.model import Cluster
 from mesosctl.model.report import Report
 from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.proxy_gate import group_by_finding
-from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy, parse_proxy_argument
+from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy, list_unfinished_hosts, parse_proxy_argument
 from mesosctl.support.text import host_list
 
 
@@ -137,7 +138,8 @@ def set_(
     if not (yes or dry_run):
         trust_new_hosts(session)
     operation = SetProxy(address.url if address else None)
-    return session.perform(operation, SetProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
+    view = SetProxyView(session, url=url, diff=diff)
+    return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 @proxy.command()
@@ -164,8 +166,12 @@ def unset(
     return session.perform(operation, UnsetProxyView(session, diff=diff), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
+@dataclass
 class ProxyView(ReportView[Plan, Outcome]):
-    """Shows the changes of `proxy set` and `unset`, and warns that failed hosts may still have the old settings."""
+    """Shows the changes of `proxy set` and `unset`, and warns of hosts that may still have the old settings."""
+
+    url: str | None = None
+    """The command's argument. The inventory lacks this URL if no host could test it."""
 
     # Do not require a terminal from the start. A script may run these commands without --yes, as long as nothing needs
     # to change.
@@ -177,15 +183,19 @@ class ProxyView(ReportView[Plan, Outcome]):
 
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
         report = get_final_report(plan, outcome)
-        if not (report and report.failures):
+        if not (report and report.failed):
             return
 
         # A dry run with pending changes has not tried to change any host, so the warning would be misleading.
-        is_only_a_plan = not outcome and plan.pending
-        if not is_only_a_plan:
+        is_only_a_plan = not outcome and (plan.pending or report.interrupted)
+        if not is_only_a_plan and (unfinished := list_unfinished_hosts(plan, report)):
+            words = [*report.action.split(), *filter(None, [self.url])]
+            for pattern in self.session.options.limit:
+                words += ["--limit", pattern]
+            when = "to finish" if report.interrupted else "once that is fixed"
             self.session.warn(
-                f"warning: {host_list(report.failures, 60)} may still have the previous proxy settings\n"
-                f"  → once that is fixed, repeat this command: mesosctl {report.action}"
+                f"warning: {host_list(unfinished, 60)} may still have the previous proxy settings\n"
+                f"  → {when}, repeat this command: mesosctl {shlex.join(words)}"
             )
 
 

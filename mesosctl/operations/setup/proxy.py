@@ -161,7 +161,7 @@ class UnsetProxy(StepsOperation):
         elif context.cluster.proxy.configured:
             context.events.warn(
                 f"warning: {path.name} still declares the proxy\n"
-                "  → remove `proxy` from it, or the next bootstrap sets it again"
+                "  → remove `proxy` from it before the next bootstrap; to use that proxy again, run: mesosctl proxy set"
             )
         return outcome
 
@@ -184,6 +184,23 @@ def _make_unset_step(step: Step) -> Step:
 @once_per_cluster
 def _without_proxy(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=Proxy(tools=cluster.proxy.tools, users=cluster.proxy.users))
+
+
+def list_unfinished_hosts(plan: Plan, report: Report) -> list[str]:
+    """Return the hosts that have failed, or for which the run has ended before one of their steps."""
+    stages_by_host = {name: {stage.stage for stage in host.stages} for name, host in report.hosts.items()}
+    begun = [step for step in plan.steps if any(step.stage.name in stages for stages in stages_by_host.values())]
+    # In the interrupted step, even a host with results may still have been waiting for its turn to restart.
+    interrupted = {step.stage.name for step in begun[-1:] if report.interrupted}
+
+    context, unfinished = plan.changes[0].context, []
+    for name, stages in stages_by_host.items():
+        host, facts = context.cluster.host(name), context.facts.get(name)
+        remaining = (step for step in plan.steps if step.stage.name not in stages - interrupted)
+        has_failed = report.hosts[name].failure
+        if has_failed or not facts or any(step.resources(context.cluster, host, facts) for step in remaining):
+            unfinished.append(name)
+    return unfinished
 
 
 def print_proxy_warnings(context: ClusterReader, facts: Mapping[str, Facts]) -> None:

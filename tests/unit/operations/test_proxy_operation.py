@@ -7,14 +7,17 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.engine.step import Step
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.facts.proxy_overrides import CandidateFile, EditNote, OverrideFacts
 from mesosctl.inspection import package_sources
 from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
 from mesosctl.inventory.load import load_inventory
-from mesosctl.model.report import HostFailure
+from mesosctl.model.report import HostFailure, HostReport, Report, StageResult
 from mesosctl.operations import workflow
+from mesosctl.operations.setup.proxy import STEPS, list_unfinished_hosts
+from mesosctl.support.text import host_list
 from mesosctl.tasks.common import proxy_url
 from tests.helpers.toolkit.fake_hosts import FakeHosts
 
@@ -161,8 +164,36 @@ def test_a_missed_host_asks_for_a_repetition(cli, hosts, proxy, command):
     missed = names()[-1]
     hosts[missed].is_up = False
     printed = " ".join(cli(f"{command} -y", 1).err.split())
-    assert f"{missed} may still have the previous proxy settings" in printed
+    assert f"warning: {missed} may still have the previous proxy settings" in printed
     assert f"repeat this command: mesosctl {command}" in printed
+
+
+def test_the_repetition_has_the_url_that_the_inventory_did_not_get(cli, hosts, proxy):
+    hosts["a1"].is_up = False
+    command = "proxy set http://other:8080 --limit a1"
+    assert f"repeat this command: mesosctl {command}" in " ".join(cli(f"{command} -y", 1).err.split())
+    assert "other:8080" not in Path("inventory.yaml").read_text()
+
+
+def test_an_interruption_names_the_hosts_that_have_not_failed_too(cli, hosts, proxy):
+    hosts.interrupt_at = 1
+    assert f"warning: {host_list(names(), 60)} may still have" in " ".join(cli("proxy set -y", 130).err.split())
+    assert "may still have" not in cli("proxy set -y").err
+
+
+@pytest.mark.parametrize(
+    ("reached", "interrupted", "unfinished"), [(1, False, ["a"]), (2, True, ["a"]), (2, False, [])]
+)
+def test_a_host_is_unfinished_only_if_a_remaining_step_concerns_it(reached, interrupted, unfinished):
+    steps = [
+        Step(STEPS[0].stage, lambda *_: ["file"]),
+        Step(STEPS[1].stage, lambda _, host, __: ["file"] * (host == "a")),
+    ]
+    context = Mock(cluster=Mock(host=str), facts={"m": Mock(), "a": Mock()})
+    stages = [StageResult(stage=step.stage.name) for step in steps]
+    reports = {"m": HostReport(host="m", stages=stages[:1]), "a": HostReport(host="a", stages=stages[:reached])}
+    report = Report(run_id="r", cluster="c", action="proxy set", hosts=reports, interrupted=interrupted)
+    assert list_unfinished_hosts(Mock(steps=steps, changes=[Mock(context=context)]), report) == unfinished
 
 
 @pytest.mark.usefixtures("previous")

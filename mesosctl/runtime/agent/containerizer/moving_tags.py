@@ -24,7 +24,10 @@ log = logging.getLogger(__name__)
 _ANSWER_SECONDS = 10.0
 """How long a registry may take to answer if a cached image could be used instead."""
 _MAX_PROBLEM_CHARACTERS = 300
-_UNKNOWN_ORIGIN = "no registry was asked, as this Docker cannot tell if the image was loaded; update it on the agent"
+_UNKNOWN_ORIGIN = (
+    "no registry was asked, as Docker before 29.2 (such as Ubuntu's 29.1) cannot tell a pulled image from a loaded "
+    "one; give each build its own tag, or set forcePullImage if the image is in a registry"
+)
 
 
 class _Refresh(NamedTuple):
