@@ -73,16 +73,15 @@ read_site_lines() {
 }
 
 # strip_key_block: prints an authorized_keys file without one block's markers and our keys in it. A key is ours if it
-# matches _own_keys or is about to be written. All else stays, including another block that has got inside this one.
+# matches _own_keys. All else stays, including another block that has got inside this one.
 #
 # Only an edit such as `sort` leaves a block without our keys. Their lines are then taken back from the rest of the file,
 # because no later command would revoke them there.
 strip_key_block() {
 	own=$_own_keys wanted=$_block_wanted awk -v first="$_block_begin" -v last="$_block_end" '
-		function is_wanted() { return match($0, /AAAA[^ \t\r]+/) && index(ENVIRON["wanted"], substr($0, RSTART, RLENGTH)) }
 		/^# (BEGIN|END) mesosctl / { inside = $0 == first }
 		$0 == first || $0 == last { next }
-		inside && ($0 ~ ENVIRON["own"] || is_wanted()) { has_keys = 1; next }
+		inside && $0 ~ ENVIRON["own"] { has_keys = 1; next }
 		{ kept[++count] = $0 }
 		END {
 			for (i = 1; i <= count; i++)

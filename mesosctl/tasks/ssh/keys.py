@@ -165,7 +165,7 @@ def _build_operator_block(
     purpose = _describe_operator_change(cluster, user, before, after)
 
     lines = _inherit_options(cluster.keys, present, lines)
-    with_other_comments = "\n".join(line for line in present if OPERATOR_COMMENT not in line)
+    with_other_comments = "\n".join(line for line in (*present, *lines.splitlines()) if OPERATOR_COMMENT not in line)
     own_keys = "|".join((OPERATOR_COMMENT, *accounts.list_key_patterns(with_other_comments)))
     return authorized_keys.build_block(
         user, facts, name="operator", lines=lines, own_keys=own_keys, purpose=purpose, must_succeed=must_succeed
@@ -218,14 +218,9 @@ def _build_node_access(cluster: Cluster, facts: Facts, *, must_succeed: bool) ->
         undo="no longer let the masters log in as root over SSH",
     )
     lines = _format_node_key_lines(cluster)
+    own_keys = "|".join((_NODE_COMMENT_PATTERN, *accounts.list_key_patterns(cluster.keys.node_public)))
     return authorized_keys.build_block(
-        "root",
-        facts,
-        name="nodes",
-        lines=lines,
-        own_keys=_NODE_COMMENT_PATTERN,
-        purpose=purpose,
-        must_succeed=must_succeed,
+        "root", facts, name="nodes", lines=lines, own_keys=own_keys, purpose=purpose, must_succeed=must_succeed
     )
 
 

@@ -191,7 +191,9 @@ def test_login_user_gets_the_operators_key_and_root_the_nodes_key() -> None:
 @pytest.mark.parametrize("must_succeed", [True, False])
 def test_no_key_is_written_for_an_account_without_a_home(must_succeed):
     facts = replace(DEBIAN, accounts={"deploy": UserAccount(name="deploy", uid=1000, gid=100, home="")})
-    (resource,) = build_block("deploy", facts, name="operator", lines="KEY", purpose=None, must_succeed=must_succeed)
+    (resource,) = build_block(
+        "deploy", facts, name="operator", lines="KEY", own_keys="KEY", purpose=None, must_succeed=must_succeed
+    )
 
     assert isinstance(resource, Command)
     assert "no home directory for deploy" in resource.check + resource.apply
@@ -201,7 +203,9 @@ def test_no_key_is_written_for_an_account_without_a_home(must_succeed):
 @pytest.mark.parametrize("lines", ["KEY", ""])
 def test_no_key_stays_in_a_file_that_sshd_does_not_read(lines):
     facts = replace(DEBIAN, ssh=replace(DEBIAN.ssh, authorized_keys={"root": NO_FILE}))
-    leftover, *notes = build_block("root", facts, name="operator", lines=lines, purpose=None, must_succeed=True)
+    leftover, *notes = build_block(
+        "root", facts, name="operator", lines=lines, own_keys="KEY", purpose=None, must_succeed=True
+    )
 
     assert (leftover.path, leftover.content) == ("/root/.ssh/authorized_keys", "")
     assert len(notes) == (1 if lines else 0)

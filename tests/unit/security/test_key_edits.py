@@ -12,7 +12,7 @@ from mesosctl.resources.program import APPLY, PLAN, STATE_DIR, Mode, compile_pro
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.shell_syntax import parse_script
 from mesosctl.tasks.ssh import keys
-from tests.unit.security.test_keys import COLLEAGUE, HOST, host_with, operator
+from tests.unit.security.key_owners import COLLEAGUE, HOST, host_with, operator
 
 SITE_KEY = "ssh-rsa AAAAsite backup@site"
 OPTIONS = r'from="127.0.0.1",environment="A=\"b\" ssh-rsa AAAAc"'
@@ -124,3 +124,8 @@ def test_a_new_operator_does_not_inherit_a_colleagues_options(account, tmp_path)
     newcomer = operator(tmp_path / "newcomer").keys
     account.run(new_keys=newcomer)
     assert newcomer.operator_public in account.read()
+
+
+def test_our_keys_are_removed_even_without_their_comments(account):
+    account.write(line if line == COLLEAGUE else keys.extract_key(line) for line in account.read())
+    assert (account.run(REVERT), account.read()) == ({"changed"}, [])
