@@ -144,7 +144,6 @@ docker_engine() {
 	fi
 	[ "${_pid:-0}" != 0 ] && [ -r "/proc/$_pid/cmdline" ] || return 0
 	note docker_pid "$_pid"
-	if [ -n "$docker_has_dependents" ] || [ "$_service" != docker ]; then list_dependents "$_service" | sed "s/^/$n docker_unit /"; fi
 	docker_flags=$nl$(tr '\0' '\n' <"/proc/$_pid/cmdline")$nl
 	case $docker_flags in
 	*"$nl--config-file="* | *"$nl--config-file$nl"*) _named=${docker_flags##*"$nl--config-file"?} && _named=${_named%%"$nl"*} ;;
@@ -161,6 +160,10 @@ docker_engine() {
 		note docker_mtu "$(timeout 10 "$_client" network inspect --format '{{index .Options "com.docker.network.driver.mtu"}}' bridge 2>/dev/null)"
 	fi
 	[ -z "$docker_declared" ] || note docker_report "$(timeout 20 "$_client" info --format '{{json .}}' 2>/dev/null)"
+	if [ -n "$docker_has_dependents" ] || [ "$_service ${_said##* }" != "docker 0" ]; then
+		# shellcheck disable=SC2046 # a word for each unit
+		list_dependents "$_service" $(list_attached_units "$_service") | sed "s/^/$n docker_unit /"
+	fi
 	if [ -z "$_is_ours" ]; then
 		[ -z "$_is_started" ] || docker_list_names --all
 	elif [ "${_said##* }" != 0 ]; then

@@ -1,5 +1,5 @@
 # Gives a host with Docker the site's own containers: a plain one, and one that systemd runs. site-front depends on
-# Docker through site-shop, and the administrator has stopped site-off.
+# Docker through site-shop, and the administrator has stopped site-off. site-loose declares no dependency.
 set -e
 # shellcheck disable=SC2046 # a word for each library
 tar -ch /bin/sleep /bin/cat $(ldd /bin/sleep | grep -o '/[^ ]*') 2>/dev/null | docker import - site:1
@@ -20,5 +20,7 @@ END
 printf '%s\n' '[Unit]' BindsTo=site-shop.service After=site-shop.service '[Service]' 'ExecStart=/bin/sleep infinity' >site-front.service
 printf '%s\n' '[Unit]' Requires=docker.service '[Service]' 'ExecStart=/bin/sleep infinity' \
 	'[Install]' WantedBy=multi-user.target >site-off.service
+printf '%s\n' '[Service]' 'ExecStart=/bin/sh -c "docker run --rm --init --pull never --name site-loose site:1 /bin/sleep infinity; exit 1"' \
+	'ExecStop=/usr/bin/docker stop site-loose' >site-loose.service
 systemctl enable site-off
-systemctl start site-front
+systemctl start site-front site-loose

@@ -23,7 +23,8 @@ pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
 SITE = Path(__file__).with_name("site_units.sh").read_text()
 SITE_SETTINGS = '{"log-opts": {"max-size": "50m"}}'
-UNITS = "site-front.service, site-shop.service"
+UNITS = "site-front.service, site-loose.service, site-shop.service"
+CONTAINERS = ["site-loose", "site-shop", "site-wiki"]
 REJECTED = {"log-driver": "journald"}
 WITHOUT_RUNTIME = {"default-runtime": "absent", "runtimes": {"absent": {"path": "absent-runtime"}}}
 OFFER_NEWEST_DOCKER = f"""set -e
@@ -49,6 +50,7 @@ def cluster(state_home, tmp_path_factory):
         cluster.sh("h1", "systemctl disable docker")
 
         (folder / "password").write_text(proxy.password)
+        (folder / "password").chmod(0o600)
         login = {"username": "mesos", "password": f"file:{folder}/password"}
         cluster.edit(lambda document: document.update(proxy={"http": proxy.address, "https": proxy.address, **login}))
         names = NameServer(lab, folder, forwards=False)
@@ -77,14 +79,16 @@ def apply(cluster, host, settings, *options, expect=0):
 
 
 def list_active(cluster, host="h1"):
-    script = "for unit in site-shop site-front site-off; do ! systemctl is-active --quiet $unit || echo $unit; done"
+    script = (
+        "for unit in site-shop site-front site-loose site-off; do ! systemctl is-active -q $unit || echo $unit; done"
+    )
     return cluster.sh(host, script).split()
 
 
 def assert_site_is_intact(cluster, host="h1"):
     """site-wiki has no restart policy, so it runs only if it was never stopped."""
-    assert list_active(cluster, host) == ["site-shop", "site-front"]
-    eventually(lambda: sorted(cluster.sh(host, "docker ps --format {{.Names}}").split()) == ["site-shop", "site-wiki"])
+    assert list_active(cluster, host) == ["site-shop", "site-front", "site-loose"]
+    eventually(lambda: sorted(cluster.sh(host, "docker ps --format {{.Names}}").split()) == CONTAINERS)
     assert "probe" not in cluster.sh(host, "docker ps --all; docker images")
 
 
@@ -127,7 +131,7 @@ def test_units_that_somebody_stops_after_an_interruption_stay_stopped(cluster):
     cluster.sh("h1", "systemctl start site-front; sleep 3; systemctl stop site-shop")
 
     apply(cluster, "h1", {})
-    assert list_active(cluster) == []
+    assert list_active(cluster) == ["site-loose"]
     cluster.sh("h1", "systemctl start site-front")
 
 
@@ -161,7 +165,7 @@ def test_an_engine_that_can_validate_its_file_is_not_restarted_with_a_typo(clust
 
 
 def test_a_new_engine_has_its_images_in_data_root_and_was_never_reloaded(cluster):
-    cluster.sh("h2", f"{SITE}\nsleep 3; systemctl stop site-shop")
+    cluster.sh("h2", f"{SITE}\nsleep 3; systemctl stop site-shop site-loose")
     assert resolves_host_gateway(cluster)
 
     apply(cluster, "h2", {"features": {"cdi": True}})
@@ -180,13 +184,13 @@ def test_a_harmful_reload_becomes_a_restart_unless_a_unit_would_stop(cluster):
     has_warned = "host-gateway" in apply(cluster, "h2", {})
     assert has_warned == engine.is_damaged_by_reload != resolves_host_gateway(cluster)
 
-    cluster.sh("h2", "systemctl restart docker; systemctl start site-front")
+    cluster.sh("h2", "systemctl restart docker; systemctl start site-front site-loose")
     assert resolves_host_gateway(cluster)
     assert_site_is_intact(cluster, "h2")
 
 
 def test_an_engine_with_containerds_store_says_where_its_images_are(cluster):
-    cluster.sh("h2", "systemctl stop site-shop; docker rm --force site-wiki")
+    cluster.sh("h2", "systemctl stop site-shop site-loose; docker rm --force site-wiki")
     settings = {"features": {"containerd-snapshotter": True}}
     assert "they are in /var/lib/containerd" in apply(cluster, "h2", settings, "--accept", "docker-data")
     assert cluster.sh("h2", "docker images --all --quiet") == ""
@@ -212,7 +216,7 @@ def test_reset_leaves_the_sites_engine_running_and_names_what_ends_with_its_own(
     apply(cluster, "h1", {"log-level": "loud"}, expect=ExitCode.FAILED)
 
     plan = run(cluster, "reset", "--dry-run", expect=ExitCode.CHANGES_PENDING)
-    assert f"other containers and units (site-shop, site-wiki, {UNITS}): h2" in plan
+    assert f"other containers and units (site-loose, site-shop, site-wiki, {UNITS}): h2" in plan
     assert "keep running" not in plan
 
     cluster.mesosctl("reset", "--data", "--yes-really", cluster.lab.name)

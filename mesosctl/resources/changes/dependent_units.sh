@@ -7,15 +7,19 @@
 
 # restart_foreign MANAGER NAME: restarts a service after recording its dependents. `resume_dependents` must follow.
 restart_foreign() {
+	_attached=$(list_attached_units "$2" | grep -vxF -e "$(list_dependents "$2")")
 	_entries=$({
 		list_recorded_dependents "$2"
-		list_dependents "$2"
+		list_dependents "$2" $_attached
 	} | awk '!seen[$1]++' | describe_dependents)
 	if [ -n "$_entries" ]; then
 		printf '%s\n' "$$ $(date +%s)" "$_entries" | replace_content "$S/$2-units" || return
 	else
 		rm -f "$S/$2-units"
 	fi
+
+	# Otherwise they would fail, and leave containers behind whose names block their next start.
+	[ -z "$_attached" ] || timeout "$limit" systemctl stop -- $_attached
 	control "$1" restart "$2"
 }
 

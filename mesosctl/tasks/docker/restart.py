@@ -134,10 +134,10 @@ def describe_dependent_units(engine: DockerFacts) -> str:
 
 def describe_reload_damage(engine: DockerFacts) -> str:
     return (
-        f"warning: this reloads Docker {engine.version}, which then gives new containers wrong addresses for "
-        "`host-gateway` and its setting `dns`. If you use either, update Docker to 29.3, or run "
-        f"`systemctl restart {engine.service}` afterwards. That restarts the units that depend on Docker, and without "
-        "live-restore it stops all containers"
+        f"warning: Docker {engine.version} has to reload, for a setting or to end a temporary live-restore. This "
+        "version then gives new containers wrong addresses for `host-gateway` and its setting `dns`. If you use "
+        f"either, update Docker to 29.3, or run `systemctl restart {engine.service}` afterwards. That restarts the "
+        "units that depend on Docker, and without live-restore it stops all containers"
     )
 
 

@@ -38,8 +38,12 @@ due() {
 	daemon_pid >/dev/null
 }
 
-# awaits_units: whether units have to be started again. An unfinished change of daemon.json does that itself.
-awaits_units() { [ -e "$S/$service-units" ] && [ ! -e "$PENDING" ] && daemon_pid >/dev/null; }
+# awaits_units: whether units have to be started again. Those of an earlier, unfinished change of daemon.json must wait
+# for its repair.
+awaits_units() {
+	[ -e "$S/$service-units" ] && daemon_pid >/dev/null || return
+	[ ! -e "$PENDING" ] || grep -q "^$$ " "$S/$service-units"
+}
 
 answers() { timeout 20 "$docker" version >/dev/null 2>&1; }
 
