@@ -59,6 +59,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.tools import PROGRAMS
+from mesosctl.tasks.proxy_overrides.kinds import SEARCHED_PATHS
 from mesosctl.transport.http import certificate_ends
 
 TOPICS = {
@@ -160,6 +161,7 @@ def _build_facts_program(
         "ports": " ".join(f"{port.number}:{port.program}" for port in ports.list_listening_ports(cluster, host)),
         "mesos_launcher": LAUNCHER,
         "mesos_conf": configuration_directory(cluster),
+        "override_paths": SEARCHED_PATHS,
         **firewall_rules.build_fact_variables(cluster, host),
     }
     for topic in TOPICS.values():

@@ -1,8 +1,8 @@
 # shellcheck shell=sh disable=SC2154,SC3012,SC3013,SC3067
 # Sends the files whose proxy settings may win over mesosctl's; read by proxy_overrides.py. See host.sh for tell.
 #
-# The head sets override_tools (the switches that are on), override_users (whose homes are searched), and override_root,
-# which is put before all paths. All files together cost two processes.
+# The head sets override_tools (the switches that are on), override_users (whose homes are searched), override_paths
+# (lines of SWITCH KIND PATH), and override_root, which is put before all paths. All files together cost two processes.
 
 # add_candidate KIND PATH: lists a file, or fails if there is none. A link to a listed file gets that file's path.
 add_candidate() {
@@ -63,13 +63,20 @@ add_with_includes() {
 
 is_searched() { case " $override_tools " in *" $1 "*) return 0 ;; *) return 1 ;; esac; }
 
-add_package_manager_files() {
+# add_tool_files PREFIX FOLDER: lists the files of override_paths that begin with PREFIX, which stands for FOLDER.
+add_tool_files() {
+	for _entry in $override_paths; do
+		is_searched "${_entry%% *}" || continue
+		_entry=${_entry#* }
+		case $_entry in *" $1/"*) add_with_includes "${_entry%% *}" "$2/${_entry#*/}" ;; esac
+	done
+}
+
+add_apt_folder() {
 	for _file in "$_etc"/apt/apt.conf.d/*; do
 		case ${_file##*/} in *[!A-Za-z0-9_.-]* | 90mesosctl-proxy) continue ;; *.conf) ;; *.*) continue ;; esac
 		if [ "${_file##*/}" \> 90mesosctl-proxy ]; then add_with_includes apt "$_file"; else add_candidate apt-early "$_file"; fi
 	done
-	add_with_includes apt "$_etc/apt/apt.conf"
-	for _file in dnf/dnf.conf yum.conf; do add_candidate dnf "$_etc/$_file"; done
 }
 
 add_variable_files() {
@@ -153,10 +160,7 @@ add_home_files() {
 			add_candidate other "$_user_home/$_file"
 		done
 	fi
-	if is_searched git; then
-		for _file in .gitconfig .config/git/config; do add_with_includes git "$_user_home/$_file"; done
-	fi
-	if is_searched wget; then add_candidate wget "$_user_home/.wgetrc"; fi
+	add_tool_files "~" "$_user_home"
 }
 
 send_override_files() {
@@ -165,10 +169,9 @@ send_override_files() {
 	_former_ifs=$IFS IFS=$nl
 	_candidates='' _owner=root _user_home=/nonexistent _etc=$override_root/etc
 
-	if is_searched packages; then add_package_manager_files; fi
+	if is_searched packages; then add_apt_folder; fi
 	if is_searched profile; then add_variable_files; fi
-	if is_searched git; then add_with_includes git-system "$_etc/gitconfig"; fi
-	if is_searched wget; then add_candidate wget "$_etc/wgetrc"; fi
+	add_tool_files "" "$override_root"
 	if is_searched docker; then add_docker_files; fi
 	for _owner; do
 		case $_owner in *[!A-Za-z0-9._-]*) continue ;; esac

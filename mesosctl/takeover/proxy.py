@@ -2,8 +2,7 @@
 
 This is part of `mesosctl init --from`.
 
-`TOOLS` lists the programs that can use a proxy, such as git or wget. A tool's `Takeover` knows the tool's configuration
-files, and finds the proxy settings in them.
+`TOOLS` lists the programs that can use a proxy, such as git or wget. Each has the parsers for its own files.
 
 The inventory has one proxy for all tools and hosts, so the most common proxy is chosen. Any other proxy becomes a
 remark.
@@ -15,14 +14,19 @@ import ipaddress
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+from itertools import product
 from typing import Any, NamedTuple
 
 from mesosctl.model import NoProxy, ProxyTools
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.survey import Survey
-from mesosctl.tasks.proxy import sudo
-from mesosctl.tasks.proxy.tool import Takeover
 from mesosctl.tasks.proxy.tools import TOOLS
+from mesosctl.tasks.proxy_tools import sudo
+from mesosctl.tasks.proxy_tools.settings import (
+    BYPASS_LIST,
+    Setting,
+)
 
 
 class FoundSetting(NamedTuple):
@@ -63,7 +67,7 @@ def _set_switches(tools_in_use: set[str], draft: Draft, *, sudo_keeps_proxy: boo
 
     A key is left out if it should be true and is true by default.
     """
-    is_in_use = {tool.switch: tool.switch in tools_in_use for tool in TOOLS if tool.takeover}
+    is_in_use = {tool.switch: tool.switch in tools_in_use for tool in TOOLS if tool.files}
     is_in_use[sudo.TOOL.switch] = sudo_keeps_proxy
 
     defaults = ProxyTools()
@@ -104,23 +108,22 @@ def _remark_unset_tools(host: str, settings: Sequence[FoundSetting], tools_in_us
 
 def _find_settings(survey: Survey) -> Iterator[FoundSetting]:
     """Yield the proxy settings in all files that were fetched from a host."""
-    for path, content in survey.files.items():
-        owner = _find_owner(path)
-        if not owner:
+    parsers = [(tool.switch, files) for tool in TOOLS for files in tool.files]
+    for (path, text), (switch, files) in product(survey.files.items(), parsers):
+        if not any(fnmatchcase(path, pattern) for pattern in files.paths_of_root):
             continue
+        for setting in filter(_is_literal, files.parse(text)):
+            kind = "http" if setting.subject == "any" else setting.subject
+            if kind == BYPASS_LIST:
+                yield FoundSetting(switch, kind, setting.value)
+            elif kind in ("http", "https", "ftp"):
+                yield FoundSetting(switch, kind, _normalize_address(setting.value))
 
-        switch, takeover = owner
-        without_comments = "\n".join(line for line in content.splitlines() if not re.match(r"\s*(#|;|//)", line))
-        for kind, value in takeover.find_settings(path, without_comments):
-            yield FoundSetting(switch, kind, value if kind == "no" else _normalize_address(value))
 
-
-def _find_owner(path: str) -> tuple[str, Takeover] | None:
-    """Return the switch and the `Takeover` of the first tool whose configuration files include this path."""
-    for tool in TOOLS:
-        if tool.takeover and re.fullmatch(tool.takeover.path_pattern, path):
-            return tool.switch, tool.takeover
-    return None
+def _is_literal(setting: Setting) -> bool:
+    """Return whether a value can go into the inventory: it is not computed, and does not turn the proxy off."""
+    is_computed = setting.is_program or re.search(r"[$`]", re.sub(r":[^/].*@", "", setting.value))  # without a password
+    return not is_computed and setting.value.lower() not in ("", "direct", "false", "_none_")
 
 
 def _normalize_address(text: str) -> str:
@@ -160,7 +163,7 @@ def _set_no_proxy(lists: list[str], draft: Draft) -> None:
     The cluster's own hosts are left out, because mesosctl always exempts them from the proxy. `NoProxy()` has the
     default entries, such as localhost.
     """
-    words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
+    words = dict.fromkeys(word for text in lists for word in text.replace(",", " ").split())
     hosts: list[str] = list(NoProxy().hosts)
     by_kind: dict[str, Any] = {"domains": [], "cidrs": []}
     cluster_hosts = {name for host, keys in draft.hosts.items() for name in (host, keys.get("address"))}

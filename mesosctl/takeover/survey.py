@@ -109,7 +109,7 @@ def make_survey_script(root: str = "") -> str:
 
 def _list_proxy_files() -> str:
     """Return the files in which any tool may have a proxy setting, as shell words with five on each line."""
-    words = [f'"$root"{path}' for tool in TOOLS if tool.takeover for path in tool.takeover.files]
+    words = [f'"$root"{path}' for tool in TOOLS for files in tool.files for path in files.paths_of_root]
     return " \\\n\t".join(" ".join(words[start : start + 5]) for start in range(0, len(words), 5))
 
 

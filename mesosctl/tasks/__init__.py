@@ -133,7 +133,7 @@ MODULES = {
     "names_service": "names.service",
     "needrestart": "system.needrestart",
     "proxy": "proxy.tools",
-    "socat": "proxy.socat",
+    "socat": "proxy_tools.socat",
     "ssh_keys": "ssh.keys",
     "task_ports": "firewall.task_port_filter",
     "tools": "packages.tools",

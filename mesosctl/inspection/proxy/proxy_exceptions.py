@@ -14,13 +14,17 @@ from mesosctl.inspection.proxy.proxy_leftovers import find_leftovers
 from mesosctl.model import Cluster, Host
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy import maven
-from mesosctl.tasks.proxy.tool import find_assignments
-from mesosctl.tasks.proxy_overrides import bypass_lists, edits, former_files, syntax
+from mesosctl.tasks.proxy_overrides import bypass_lists, edits, former_files
 from mesosctl.tasks.proxy_overrides.kinds import KINDS
+from mesosctl.tasks.proxy_tools import maven
+from mesosctl.tasks.proxy_tools.package_managers import list_apt_exceptions
+from mesosctl.tasks.proxy_tools.settings import (
+    Setting,
+)
 
 _OVERRIDDEN_KINDS = ("environment", "shell-early", "docker-unit-early")
 _OVERRIDDEN_PATHS = ("/etc/bash.bashrc", "/etc/bashrc", "/etc/profile")
+_NO_PROXY = re.compile(r"""\bno_?proxy["']?\s*[=:]\s*["']?([^\s"',;]+(?:,\s*[^\s"',;]+)*)""", re.IGNORECASE)
 
 
 def list_kept_entries(cluster: Cluster, host: Host, files: Iterable[CandidateFile]) -> dict[str, set[str]]:
@@ -29,7 +33,7 @@ def list_kept_entries(cluster: Cluster, host: Host, files: Iterable[CandidateFil
     for file in files:
         if not edits.is_managed(cluster, host, file):
             continue
-        entries = list(syntax.list_apt_exceptions(file.text)) if KINDS[file.kinds[0]].tool == "apt" else []
+        entries = list(list_apt_exceptions(file.text)) if KINDS[file.kinds[0]].tool == "apt" else []
         for setting in bypass_lists.find_lists(replace(file, text=edits.read_original_text(file))):
             entries += bypass_lists.split_entries(setting.value.lower())
         for kind in file.kinds:
@@ -75,7 +79,7 @@ def _find_ftp_proxy(cluster: Cluster, file: CandidateFile) -> Iterator[ProxyOver
             return
 
 
-def _locate(file: CandidateFile, setting: syntax.Setting) -> str:
+def _locate(file: CandidateFile, setting: Setting) -> str:
     return f"{file.path}:{edits.find_line(file.text, setting.key_span[0])}"
 
 
@@ -98,7 +102,7 @@ def find_lost_entries(cluster: Cluster, host: Host, facts: Facts) -> dict[str, l
     older_lists = maven.list_older_exceptions(cluster, facts)
     for path, text in texts.items():
         active_text = re.sub(r"(?im)^\s*[#;].*|\$\{?no_proxy\}?,?", "", text)
-        values = [value for subject, value in find_assignments(path, active_text) if subject == syntax.BYPASS_LIST]
+        values = [value for value in _NO_PROXY.findall(active_text) if "$" not in value]
         older_lists[path] = bypass_lists.split_entries(",".join(values))
 
     lost = {}

@@ -23,10 +23,11 @@ from mesosctl.facts.proxy_overrides import Access, CandidateFile
 from mesosctl.model import Cluster, Host, Proxy
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common.proxy_url import extract_server
-from mesosctl.tasks.proxy import agent, maven_settings, shells
+from mesosctl.tasks.proxy import agent, shells
 from mesosctl.tasks.proxy_overrides import edits
-from mesosctl.tasks.proxy_overrides.kinds import KINDS
-from mesosctl.tasks.proxy_overrides.syntax import extract_scheme
+from mesosctl.tasks.proxy_overrides.kinds import KINDS, SEARCHED_PATHS
+from mesosctl.tasks.proxy_tools import maven_settings
+from mesosctl.tasks.proxy_tools.settings import extract_scheme
 
 ENVIRONMENT_LABELS = {"login": "login shells", "user": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
 """The words that messages use for each kind of environment. `login` is root's, and `user` is anybody else's."""
@@ -82,7 +83,7 @@ def build_program(
     users = " ".join(cluster.proxy.users)
     owners = f"{users} {host.ssh.user}" if with_ssh_user and host.ssh.user not in cluster.proxy.users else users
     variables = override_facts.variables(cluster, host) | {"override_root": root, "override_users": owners, "nl": "\n"}
-    text = render_script("facts/proxy_overrides.sh", variables)
+    text = render_script("facts/proxy_overrides.sh", variables | {"override_paths": SEARCHED_PATHS})
     text += render_script("inspection/proxy/proxy_overrides.sh", {})
 
     if with_environments and cluster.proxy.tools.profile:

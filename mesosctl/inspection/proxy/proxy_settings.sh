@@ -1,7 +1,10 @@
 # shellcheck shell=sh disable=SC2016,SC2154
-# The proxy settings in force for each tool, as `TOOL KEY VALUE`, without credentials. It follows proxy_env.sh.
+# The proxy settings in force for each tool. It follows proxy_env.sh.
 
-# setting TOOL KEY: standard input, the last line, as a value.
+# send TOOL: all of standard input.
+send() { tell "$1" "$(base64 -w 0)"; }
+
+# setting TOOL KEY: standard input, the last line, as a value without credentials.
 setting() {
 	{
 		tail -n 1

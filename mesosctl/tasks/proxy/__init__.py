@@ -1,8 +1,7 @@
 """Configures the programs on each host to use the inventory's HTTP proxy.
 
 This covers the chapters "Proxy", "Wget Proxy", "Docker Proxy", "Maven Proxy" and "Git Proxy" of docs/install-guide.md.
-Each tool that can use a proxy has one module here, which ends with a `ProxyTool` (see `tool.py`). `tools.py` lists
-them, and `wget.py` is a good one to read first.
+Each tool that can use a proxy has one module, here or in `proxy_tools/`, and `tools.py` lists them all.
 
 The proxy's URL and its exceptions are formatted in `common/proxy_url.py` and `common/no_proxy.py`. Those are outside
 this package, because the code for Docker, Mesos and monitoring needs them too, and this package imports that code.

@@ -7,7 +7,6 @@ still reads it. For the formats, see Environment= and EnvironmentFile= in system
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 from urllib.parse import urlsplit
 
@@ -16,20 +15,23 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.shared_files import DAEMON_JSON
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.docker import containers, restart
 from mesosctl.tasks.proxy import docker_nodes, go_proxy
-from mesosctl.tasks.proxy.tool import (
+from mesosctl.tasks.proxy_overrides import former_files, shell_syntax, syntax
+from mesosctl.tasks.proxy_tools.settings import (
+    Setting,
+)
+from mesosctl.tasks.proxy_tools.tool import (
+    ConfigFiles,
     ProbePhase,
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    Takeover,
-    find_assignments,
     list_shown_urls,
 )
-from mesosctl.tasks.proxy_overrides import former_files
 from mesosctl.templates import render
 
 DROP_IN = "/etc/systemd/system/docker.service.d/http-proxy.conf"
@@ -187,12 +189,9 @@ def _find_excuse(cluster: Cluster, target: str) -> str:
     return "it was started without this node in its NO_PROXY" if is_node else ""
 
 
-def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the proxy settings in one of Docker's files, for `init --from`.
-
-    daemon.json has keys like `http-proxy`. They are rewritten to `http_proxy`, so that one parser reads all the files.
-    """
-    return find_assignments(path, text.replace("-proxy", "_proxy") if path.endswith("daemon.json") else text)
+def _parse_environment(text: str) -> list[Setting]:
+    """Return the settings in a file of variables, which either an init script or systemd reads."""
+    return list(shell_syntax.find_in_shell(text)) or list(syntax.find_in_docker_environment(text))
 
 
 # The part of `proxy show` that asks the running daemon for its settings. It uses functions of the surrounding script:
@@ -206,8 +205,6 @@ fi
 """
 
 
-# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
-# tools in the output.
 TOOL = ProxyTool(
     switch="docker",
     title="Docker",
@@ -237,10 +234,9 @@ TOOL = ProxyTool(
             find_proxy=_find_proxy,
         ),
     ),
-    takeover=Takeover(
-        # `init --from` fetches daemon.json in any case, for Docker's other settings.
-        files=("/etc/systemd/system/docker.service.d/*.conf", SYSCONFIG, DEBIAN_DEFAULTS),
-        path_pattern=r"/etc/systemd/system/docker\.service\.d/.*|/etc/(sysconfig|default)/docker|/etc/docker/daemon\.json",
-        find_settings=_find_settings,
+    files=(
+        ConfigFiles(paths=("/etc/systemd/system/docker.service.d/*.conf",), parse=syntax.find_in_docker_unit),
+        ConfigFiles(paths=(SYSCONFIG, DEBIAN_DEFAULTS), parse=_parse_environment),
+        ConfigFiles(paths=(DAEMON_JSON,), parse=syntax.find_in_daemon_json),
     ),
 )

@@ -8,21 +8,20 @@ variables. `init --from` reads the proxy of a host that was set up by hand. `TOO
 from __future__ import annotations
 
 from mesosctl.facts import Facts
-from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url, runtime_programs
-from mesosctl.tasks.proxy.tool import (
+from mesosctl.tasks.proxy_overrides import former_files, shell_syntax, syntax
+from mesosctl.tasks.proxy_tools.tool import (
+    ConfigFiles,
     ProbePhase,
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    Takeover,
     excuse_networks,
-    list_shown_urls,
+    list_variables,
 )
-from mesosctl.tasks.proxy_overrides import former_files
 from mesosctl.templates import render
 
 PROFILE = "/etc/profile.d/proxy.sh"
@@ -44,12 +43,6 @@ def _build_profile(cluster: Cluster, host: Host) -> File | FileReverted:
 @once_per_cluster
 def _render_profile(cluster: Cluster) -> str:
     return render(PROFILE, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster))
-
-
-def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
-    """Return the lower-case variables that `proxy show` expects a login shell to have, with credentials hidden."""
-    variables = {f"{scheme}_proxy": url for scheme, url in list_shown_urls(cluster).items()}
-    return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
 
 
 # The part of `proxy show` that reads the variables. It uses two functions of the surrounding script. `as_login` runs a
@@ -88,8 +81,6 @@ for address in sys.argv[2:]:
 """
 
 
-# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
-# tools in the output.
 TOOL = ProxyTool(
     switch="profile",
     title="login shells",
@@ -122,7 +113,8 @@ TOOL = ProxyTool(
             find_excuse=excuse_networks,
         ),
     ),
-    takeover=Takeover(
-        files=("/etc/profile.d/*.sh", "/etc/environment"), path_pattern=r"/etc/profile\.d/.*|/etc/environment"
+    files=(
+        ConfigFiles(paths=("/etc/profile.d/*.sh",), parse=shell_syntax.find_in_shell),
+        ConfigFiles(paths=("/etc/environment",), parse=syntax.find_in_environment),
     ),
 )

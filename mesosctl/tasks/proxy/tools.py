@@ -1,7 +1,6 @@
 """Configures the programs on a host, such as wget and Docker, to use the HTTP proxy that the inventory names.
 
-Each such program is a "tool", and `TOOLS` lists them. `tool.py` explains which mesosctl commands use which part of a
-tool's description. CONTRIBUTING.md says how to add a tool.
+Each such program is a "tool", and `TOOLS` lists them. `proxy_tools/tool.py` explains their descriptions.
 """
 
 from __future__ import annotations
@@ -11,34 +10,15 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Brief, Purpose, Topic
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import Resource
-from mesosctl.tasks.proxy import (
-    agent,
-    agent_environment,
-    ca,
-    docker,
-    git,
-    maven,
-    package_managers,
-    shells,
-    sudo,
-    users,
-    wget,
-)
+from mesosctl.tasks.proxy import agent, agent_environment, ca, docker, shells
 from mesosctl.tasks.proxy_overrides.commands import build_edit_commands, build_reset_commands
+from mesosctl.tasks.proxy_tools import users, wget
+from mesosctl.tasks.proxy_tools.catalog import FILE_TOOLS
 
 TITLE = "Proxy"
 
-TOOLS = (
-    shells.TOOL,
-    wget.TOOL,
-    docker.TOOL,
-    maven.TOOL,
-    git.TOOL,
-    package_managers.TOOL,
-    sudo.TOOL,
-    agent_environment.TOOL,
-    agent.TOOL,
-)
+_FIRST_CHAPTERS_OF_GUIDE = (shells.TOOL, wget.TOOL, docker.TOOL)
+TOOLS = tuple(dict.fromkeys((*_FIRST_CHAPTERS_OF_GUIDE, *FILE_TOOLS, agent_environment.TOOL, agent.TOOL)))
 """One tool for each on/off key in the inventory's section `proxy.tools`, in the order of configuration."""
 
 

@@ -1,4 +1,4 @@
-"""The kinds of files that can override the proxy. `facts/proxy_overrides.sh` knows which files are of each kind."""
+"""The kinds of files that can override the proxy."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from functools import partial
 from mesosctl.facts.proxy_overrides import OTHER_READER
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.proxy_overrides import shell_syntax, syntax
-from mesosctl.tasks.proxy_overrides.syntax import Remedy, Setting
+from mesosctl.tasks.proxy_tools.catalog import FILE_TOOLS
+from mesosctl.tasks.proxy_tools.settings import Remedy, Setting
 
 
 @frozen()
@@ -25,13 +26,14 @@ class FileKind:
         return self.readers if self.switch == "packages" else self.switch
 
 
+_TOOL_FILES = [(tool.switch, files) for tool in FILE_TOOLS for files in tool.files if files.kind]
+SEARCHED_PATHS = "\n".join(
+    f"{switch} {files.kind} {path}" for switch, files in _TOOL_FILES for path in files.paths if "*" not in path
+)
+"""The variable `override_paths` of `facts/proxy_overrides.sh`. That script finds the other files itself."""
+
 KINDS = {
-    "apt": FileKind("packages", "apt", syntax.find_in_apt),
-    "apt-early": FileKind("packages", "apt", partial(syntax.find_in_apt, follows_ours=False)),
-    "dnf": FileKind("packages", "dnf", syntax.find_in_dnf),
-    "git": FileKind("git", "git", syntax.find_in_git),
-    "git-system": FileKind("git", "git", partial(syntax.find_in_git, has_our_block=True)),
-    "wget": FileKind("wget", "wget", syntax.find_in_wget),
+    **{files.kind: FileKind(switch, files.kind.split("-")[0], files.find_overriding) for switch, files in _TOOL_FILES},
     "curl": FileKind("profile", "curl", syntax.find_in_curl),
     "environment": FileKind("profile", "SSH commands", syntax.find_in_environment),
     "systemd": FileKind("profile", "systemd's units", syntax.find_in_systemd),

@@ -8,7 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from mesosctl.tasks.proxy_overrides.syntax import VARIABLE, Remedy, Setting, extract_scheme
+from mesosctl.tasks.proxy_overrides.syntax import VARIABLE
+from mesosctl.tasks.proxy_tools.settings import (
+    Remedy,
+    Setting,
+    extract_scheme,
+)
 
 _TOKEN = re.compile(
     r"""
@@ -25,7 +30,7 @@ _KEYWORDS = ("if", "then", "elif", "else", "do", "while", "until", "!")
 _DECLARATIONS = ("export", "declare", "typeset", "readonly")
 
 
-def find_in_shell(text: str, remedy: Remedy) -> Iterator[Setting]:
+def find_in_shell(text: str, remedy: Remedy = Remedy.RENAME) -> Iterator[Setting]:
     """Yield the assignments, except those that only pass on another proxy variable."""
     variables: dict[str, str] = {}
     for match in _list_assignments(text):
@@ -48,7 +53,7 @@ def find_in_login_shell(text: str) -> Iterator[Setting]:
     """Yield the assignments in a profile. If it reads /etc/profile.d itself, only those after that loop count."""
     loop = re.search(r"(?m)^[ \t]*for .*/etc/profile\.d", text)
     start = loop.end() if loop else 0
-    return (setting for setting in find_in_shell(text, Remedy.RENAME) if setting.key_span[0] >= start)
+    return (setting for setting in find_in_shell(text) if setting.key_span[0] >= start)
 
 
 def list_exported_variables(text: str) -> list[str]:

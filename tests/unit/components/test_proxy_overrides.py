@@ -14,8 +14,9 @@ from mesosctl.model.report import HostReport, Report, Status
 from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy import advice, maven_settings, shells
+from mesosctl.tasks.proxy import advice, shells
 from mesosctl.tasks.proxy_overrides import commands
+from mesosctl.tasks.proxy_tools import maven_settings
 from tests.unit.components.proxy_tree import (
     CLUSTER,
     DAEMON_JSON,

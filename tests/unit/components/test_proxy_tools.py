@@ -1,16 +1,21 @@
-"""The list of proxy tools agrees with the inventory's switches, and its shell code makes valid programs."""
+"""The list of proxy tools agrees with the inventory's switches, and their parsers and shell code work."""
 
-import re
 import subprocess
 from dataclasses import fields
+from types import SimpleNamespace
 
 import pytest
 
+from mesosctl.engine.scripts import TELL
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_routes, proxy_settings
 from mesosctl.model import ProxyTools
-from mesosctl.takeover import survey
-from mesosctl.tasks.proxy.tool import ProbePhase
+from mesosctl.resources.program import read_script
+from mesosctl.takeover.draft import Draft
+from mesosctl.takeover.proxy import draft_settings
 from mesosctl.tasks.proxy.tools import TOOLS
+from mesosctl.tasks.proxy_tools.tool import ProbePhase
+from tests.unit.components.proxy_tree import HOST, NO_PROXY, run_shell
 
 READERS = [reader for tool in TOOLS for reader in tool.readers]
 PROBES = proxy_routes.list_probes()
@@ -45,14 +50,54 @@ def test_shell_code_ends_with_a_newline():
     assert [piece for piece in pieces if piece and not piece.endswith("\n")] == []
 
 
-@pytest.mark.parametrize("tool", [tool for tool in TOOLS if tool.takeover], ids=lambda tool: tool.switch)
-def test_the_takeover_fetches_the_files_of_a_tool_and_no_other_tool_claims_them(tool):
-    for file in tool.takeover.files:
-        assert f'"$root"{file}' in survey.make_survey_script()
+URL = "http://proxy.example:3128/"
+MAVEN_PROXY = "<proxy><host>proxy.example</host><port>3128</port></proxy>"
 
-        path = file.replace("*", "example")
-        owners = [other for other in TOOLS if other.takeover and re.fullmatch(other.takeover.path_pattern, path)]
-        assert owners == [tool]
+
+@pytest.mark.parametrize(
+    ("path", "text", "has_proxy"),
+    [
+        ("/etc/apt/apt.conf", f'Acquire::http {{ Proxy "{URL}"; }};', True),
+        ("/etc/apt/apt.conf.d/01proxy", f'Acquire::http::Proxy "{URL}";', True),
+        ("/etc/apt/apt.conf", f'/*\nAcquire::http::Proxy "{URL}";\n*/', False),
+        ("/etc/apt/apt.conf", 'Acquire::http { Proxy "DIRECT"; Proxy-Auto-Detect "/bin/detect"; };', False),
+        ("/etc/yum.conf", f"[main]\nproxy={URL}\nproxy_password=secret", True),
+        ("/etc/dnf/dnf.conf", f"[main]\n[vendor]\nproxy={URL}", False),
+        ("/etc/gitconfig", f'[http]\n\tproxy = "{URL}" ; why', True),
+        ("/root/.gitconfig", f'[http "https://vendor.example"]\nproxy = {URL}\n[core]\ngitproxy = tunnel', False),
+        ("/root/.wgetrc", f"use_proxy = on\nhttp-proxy = {URL}", True),
+        ("/root/.m2/settings.xml", f"<settings><proxies>{MAVEN_PROXY}</proxies></settings>", True),
+        ("/root/.m2/settings.xml", f"<settings><proxies><!-- {MAVEN_PROXY} --></proxies></settings>", False),
+        ("/root/.m2/settings.xml", "<settings><proxy>", False),
+        ("/etc/profile.d/site.sh", f"P={URL}\nexport http_proxy=$P HTTP_PROXY=$http_proxy", True),
+        ("/etc/profile.d/site.sh", f"alias old='http_proxy={URL} curl'\nexport http_proxy=$(find-proxy)", False),
+        ("/etc/profile.d/site.sh", "export http_proxy=http://$USER:$PASSWORD@proxy.example:3128", False),
+        ("/etc/environment", f'http_proxy="{URL}"', True),
+        ("/etc/sysconfig/docker", f"export HTTP_PROXY={URL}", True),
+        ("/etc/default/docker", f"HTTP_PROXY = {URL}", True),
+        ("/etc/systemd/system/docker.service.d/a.conf", f'[Service]\nEnvironment="HTTP_PROXY={URL}"', True),
+        ("/etc/docker/daemon.json", f'{{"proxies": {{"http-proxy": "{URL}"}}}}', True),
+    ],
+)
+def test_a_takeover_adopts_only_the_proxy_for_all_destinations(path, text, has_proxy):
+    draft = Draft(hosts={"h1": {"roles": []}})
+    draft_settings({"h1": SimpleNamespace(files={path: text}, sudo_keeps_proxy=False)}, draft)
+    assert draft.values.get("proxy", {}).get("http") == (URL if has_proxy else None)
+
+
+@pytest.mark.parametrize(
+    ("tool", "text", "shown"),
+    [
+        ("dnf", f"[main]\nproxy=old\nproxy={URL}\n[vendor]\nproxy=other\n", {"proxy": URL}),
+        ("dnf", "", {}),
+        ("wget", f"http_proxy = old\nHTTP-Proxy={URL}\nuse_proxy = on\n", {"http_proxy": URL, "use_proxy": "on"}),
+        ("wget", "#no_proxy = a\nftp_proxy = http://a:b@c/\nproxy_password = b", {"ftp_proxy": "http://***@c/"}),
+    ],
+)
+def test_proxy_show_reports_the_value_that_the_tool_uses(tool, text, shown):
+    answer, functions = PrintedValues("-"), read_script("inspection/proxy/proxy_settings.sh")
+    run_shell(f"n=-\n{TELL}{functions}tell tool {tool}; printf '{text}' | send {tool}", answer.add_line)
+    assert {found.key: found.value for found in proxy_settings.parse_tool_settings(NO_PROXY, HOST, answer)} == shown
 
 
 @pytest.mark.parametrize("name", PROGRAMS)

@@ -6,10 +6,10 @@ module `maven_settings` merges mesosctl's elements into the user's existing file
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from xml.etree import ElementTree
 
 from mesosctl.facts import Facts
@@ -22,13 +22,18 @@ from mesosctl.resources.home_files import HomeFile, HomeFileReverted
 from mesosctl.resources.types import Directory, File, FileReverted, Merge, MergeUndo, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.common.notes import make_note
-from mesosctl.tasks.proxy import maven_settings, users
-from mesosctl.tasks.proxy.tool import (
+from mesosctl.tasks.proxy_tools import maven_settings, users
+from mesosctl.tasks.proxy_tools.settings import (
+    Remedy,
+    Setting,
+)
+from mesosctl.tasks.proxy_tools.tool import (
+    ConfigFiles,
     ProbePhase,
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    Takeover,
+    decode_sent_text,
     excuse_networks,
 )
 from mesosctl.templates import render
@@ -185,12 +190,8 @@ def _parse_settings(answer: PrintedValues) -> dict[str, str]:
 
     Like Maven, this uses only the first active proxy of each protocol.
     """
-    encoded = answer.first("maven")
-    if not encoded:
-        return {}
-
     try:
-        proxies = maven_settings.active_proxies(base64.b64decode(encoded))
+        proxies = maven_settings.active_proxies(decode_sent_text(answer, "maven") or "<settings/>")
     except ElementTree.ParseError:
         return {"http": "settings.xml cannot be read"}
 
@@ -201,22 +202,18 @@ def _parse_settings(answer: PrintedValues) -> dict[str, str]:
     return settings
 
 
-def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield (protocol, URL) for each active proxy in a settings.xml, for `init --from`.
-
-    The file may be malformed, so it is searched with regular expressions instead of being parsed.
-    """
-    for element in re.findall(r"<proxy>(.*?)</proxy>", text, re.DOTALL):
-        fields = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", element))
-        if fields.get("active", "true") == "true" and "host" in fields:
-            protocol = "https" if fields.get("protocol") == "https" else "http"
-            yield protocol, f"http://{fields['host']}:{fields.get('port', '8080')}"
+def _find_settings(text: str) -> Iterator[Setting]:
+    """Yield the proxies that Maven uses. They need no positions, because `maven_settings` makes the edits."""
+    with suppress(ElementTree.ParseError):
+        for protocol, (first, *_) in maven_settings.active_proxies(text.lstrip()).items():
+            url = f"http://{first['host']}:{first.get('port', '8080')}" if first.get("host") else ""
+            yield Setting(subject=protocol.lower(), value=url, key_span=(0, 0), value_span=(0, 0), remedy=Remedy.EMPTY)
 
 
 # The part of `proxy show` that sends root's settings.xml. The shell function `tell KEY VALUE` reports a value to
 # mesosctl, and `has` tests whether a program is installed.
 _SHOW_SCRIPT = r"""
-if [ -f "$home/.m2/settings.xml" ]; then tell maven "$(base64 -w 0 <"$home/.m2/settings.xml")"; fi
+if [ -f "$home/.m2/settings.xml" ]; then send maven <"$home/.m2/settings.xml"; fi
 if has mvn; then tell tool maven; fi
 """
 
@@ -251,8 +248,6 @@ try_maven() {
 """  # noqa: E501
 
 
-# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
-# tools in the output.
 TOOL = ProxyTool(
     switch="maven",
     title="Maven",
@@ -280,7 +275,5 @@ TOOL = ProxyTool(
             find_excuse=excuse_networks,
         ),
     ),
-    takeover=Takeover(
-        files=("/root/.m2/settings.xml",), path_pattern=r".*/settings\.xml", find_settings=_find_settings
-    ),
+    files=(ConfigFiles(paths=("~/.m2/settings.xml",), parse=_find_settings),),
 )

@@ -6,20 +6,35 @@ This automates the chapter "Wget Proxy" of docs/install-guide.md. wget2, which F
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
 from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.home_files import HomeBlock
 from mesosctl.resources.types import Block, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy import shells, users
-from mesosctl.tasks.proxy.tool import (
+from mesosctl.tasks.proxy_tools import users
+from mesosctl.tasks.proxy_tools.settings import (
+    Remedy,
+    Setting,
+    extract_scheme,
+    find_end_of_our_block,
+    list_ini_entries,
+    make_setting,
+)
+from mesosctl.tasks.proxy_tools.tool import (
+    ConfigFiles,
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    Takeover,
+    decode_sent_text,
     excuse_networks,
+    list_variables,
 )
 from mesosctl.templates import render
 
@@ -74,7 +89,30 @@ def _render_wget2rc(cluster: Cluster) -> str:
 
 def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects wget to have. They have the same names as the shell variables."""
-    return shells.list_variables(cluster, files) | {"use_proxy": "on"}
+    return list_variables(cluster, files) | {"use_proxy": "on"}
+
+
+def _parse_wgetrc(text: str) -> Iterator[Setting]:
+    """Yield the settings. Proxies win after mesosctl's block, and credentials always win over those in its URLs."""
+    credentials = {"proxyuser": "username", "proxypassword": "password", "proxypasswd": "password"}
+    for key, match in _list_entries(text):
+        follows_ours = match.start() >= find_end_of_our_block(text)
+        if key in credentials:
+            yield make_setting(match, credentials[key], Remedy.COMMENT)
+        elif key in ("httpproxy", "httpsproxy", "ftpproxy", "noproxy"):
+            yield make_setting(match, extract_scheme(key), Remedy.COMMENT, overrides=follows_ours and key != "noproxy")
+        elif key == "useproxy" and match["value"].lower() in ("off", "no", "0"):
+            yield replace(make_setting(match, "any", Remedy.COMMENT, overrides=follows_ours), value="")
+
+
+def _list_entries(text: str) -> list[tuple[str, re.Match[str]]]:
+    """Return each `key = value`, with the key as wget compares it: without hyphens and underscores."""
+    return [(re.sub(r"[._-]", "", name), match) for name, match in list_ini_entries(text)]
+
+
+def _parse_shown_settings(answer: PrintedValues) -> dict[str, str]:
+    values = {key: match["value"] for key, match in _list_entries(decode_sent_text(answer, "wget"))}
+    return {f"{name}_proxy": values.get(f"{name}proxy", "") for name in ("use", "http", "https", "ftp", "no")}
 
 
 # The shell function that `_SHOW_SCRIPT` calls. It prints wget's settings in the syntax of a wgetrc. For the original
@@ -101,16 +139,7 @@ wget_settings() {
 
 """  # noqa: E501
 
-# The part of `proxy show` that reads wget's settings. `has` tests whether a program is installed. `tell` and `setting`
-# each report a value to mesosctl.
-_SHOW_SCRIPT = r"""
-if has wget; then
-	tell tool wget
-	for _key in use_proxy http_proxy https_proxy ftp_proxy no_proxy; do
-		wget_settings | sed -n "s/^[ 	]*${_key}[ 	]*=[ 	]*//p" | setting wget $_key
-	done
-fi
-"""
+_SHOW_SCRIPT = "if has wget; then tell tool wget; wget_settings | send wget; fi\n"
 
 # The part of `proxy test` that runs wget. The shell function `run` runs wget without a network, so wget fails. `saw`
 # reports wget's output, which shows whether wget tried to reach the server or the proxy. wget2 shows that only with
@@ -125,8 +154,6 @@ try_wget() {
 """  # noqa: E501
 
 
-# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
-# tools in the output.
 TOOL = ProxyTool(
     switch="wget",
     resources=resources,
@@ -138,6 +165,7 @@ TOOL = ProxyTool(
             functions=_SHOW_FUNCTIONS,
             script=_SHOW_SCRIPT,
             list_declared=_list_expected_settings,
+            parse_settings=_parse_shown_settings,
         ),
     ),
     probes=(
@@ -152,5 +180,5 @@ TOOL = ProxyTool(
             find_excuse=excuse_networks,
         ),
     ),
-    takeover=Takeover(files=(WGETRC, "/root/.wgetrc"), path_pattern=r".*/\.?wgetrc"),
+    files=(ConfigFiles(kind="wget", paths=(WGETRC, "~/.wgetrc"), parse=_parse_wgetrc),),
 )

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import replace
+from functools import partial
 from urllib.parse import unquote
 
 from mesosctl.facts import Facts
@@ -17,13 +19,20 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy import socat
-from mesosctl.tasks.proxy.tool import (
+from mesosctl.tasks.proxy_tools import socat
+from mesosctl.tasks.proxy_tools.settings import (
+    Remedy,
+    Setting,
+    find_end_of_our_block,
+    list_ini_entries,
+    make_setting,
+)
+from mesosctl.tasks.proxy_tools.tool import (
+    ConfigFiles,
     ProbePhase,
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    Takeover,
     excuse_networks,
     list_shown_urls,
 )
@@ -105,10 +114,16 @@ def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, st
     return {"http.proxy": url, "core.gitproxy": GITPROXY} if url else {}
 
 
-def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield ("http", URL) for each `proxy = URL` in a gitconfig, for `init --from`."""
-    for match in re.finditer(r"^\s*proxy\s*=\s*(\S+)", text, re.MULTILINE):
-        yield "http", match[1]
+def _parse_gitconfig(text: str, *, has_our_block: bool = False) -> Iterator[Setting]:
+    """Yield `http.proxy`, of which git uses the last, and `core.gitProxy`, of which it uses the first."""
+    our_position = find_end_of_our_block(text) if has_our_block else -1
+    for name, match in list_ini_entries(text):
+        value = re.sub(r'"([^"]*)"|\s*[#;].*', r"\1", match["value"])
+        setting, follows_ours = make_setting(match, "any", Remedy.RENAME), match.start() > our_position
+        if name == "http.proxy":
+            yield replace(setting, value=value, overrides=follows_ours)
+        elif name == "core.gitproxy" and " for " not in value and value not in ("gitproxy", GITPROXY):
+            yield replace(setting, value=value, overrides=not follows_ours, is_program=True)
 
 
 # The part of `proxy show` that reads git's settings. It uses functions of the surrounding script: `has` tests whether a
@@ -129,8 +144,6 @@ try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-
 """
 
 
-# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
-# tools in the output.
 TOOL = ProxyTool(
     switch="git",
     resources=resources,
@@ -152,7 +165,8 @@ TOOL = ProxyTool(
             find_excuse=excuse_networks,
         ),
     ),
-    takeover=Takeover(
-        files=(GITCONFIG, "/root/.gitconfig"), path_pattern=r".*/\.?gitconfig", find_settings=_find_settings
+    files=(
+        ConfigFiles(kind="git-system", paths=(GITCONFIG,), parse=partial(_parse_gitconfig, has_our_block=True)),
+        ConfigFiles(kind="git", paths=("~/.gitconfig", "~/.config/git/config"), parse=_parse_gitconfig),
     ),
 )

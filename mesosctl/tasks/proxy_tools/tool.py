@@ -1,13 +1,13 @@
 """`ProxyTool` describes a tool that can use a proxy, such as wget: everything that mesosctl knows about the tool.
 
-`tools.py` lists all descriptions. Each of these commands loops over the list, and uses one part of a description:
+`proxy/tools.py` lists all descriptions. Each of these commands uses one part of a description:
 
     bootstrap, proxy set, proxy unset    ProxyTool.resources           writes the tool's settings
     check, render                        ProxyTool.files_exposing_credentials    warns of readable credentials
                                          ProxyTool.find_warnings       warns of settings that cannot work
     proxy show                           SettingsReader                reads the settings back from a host
     proxy test                           RouteProbe                    tries whether an address goes through the proxy
-    init --from                          Takeover                      finds the proxy on a host set up by hand
+    init --from, proxy set               ConfigFiles                   finds the proxies that somebody else has set
 
 One tool may cover several programs, each with its own reader and probe. The tool `packages` covers apt and dnf.
 
@@ -20,14 +20,15 @@ It can call these functions:
     as_login COMMAND...  runs a command with the variables of root's login shell
     tell KEY VALUE       sends a line back to mesosctl
     setting NAME KEY     in `proxy show`: reports its standard input as the value of KEY in the program NAME
+    send NAME            in `proxy show`: sends its standard input, for the tool's parser
     run COMMAND...       in `proxy test`: runs a command without a network
     saw NAME ADDRESS     in `proxy test`: reads the output of the program NAME, and reports the lines that name a host
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import base64
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -38,18 +39,17 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.proxy_tools.settings import (
+    Setting,
+)
 
 HIDDEN = "***"
 """What `proxy show` prints in place of the proxy's user name and password."""
 LAST = 1000
 """The default `position`, which puts a program last in the output of `proxy show` and `proxy test`.
 
-Programs with the same position keep the order that they have in `tools.py`.
+Programs with the same position keep the order that they have in `TOOLS`.
 """
-
-_ASSIGNMENT = re.compile(
-    r"""\b(https?|ftp|no)_?proxy["']?\s*[=:]\s*["']?([^\s"',;]+(?:,\s*[^\s"',;]+)*)""", re.IGNORECASE
-)
 
 
 def list_shown_urls(cluster: Cluster) -> dict[str, str]:
@@ -73,17 +73,15 @@ def excuse_networks(cluster: Cluster, target: str) -> str:
     return ""
 
 
-def find_assignments(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the kind and the value of each setting like `https_proxy=URL` or `"noProxy": "NAMES"` in a file.
+def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the lower-case variables that `proxy show` expects a login shell to have, with credentials hidden."""
+    variables = {f"{scheme}_proxy": url for scheme, url in list_shown_urls(cluster).items()}
+    return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
 
-    The kind is `http`, `https`, `ftp` or `no`. `path` is not used. It is there because this function is the default for
-    `Takeover.find_settings`.
-    """
-    for match in _ASSIGNMENT.finditer(text):
-        kind, value = match[1].lower(), match[2]
-        refers_to_variable = "$" in value
-        if not refers_to_variable:
-            yield kind, value
+
+def decode_sent_text(answer: PrintedValues, name: str) -> str:
+    """Return the text that a `SettingsReader.script` has passed to `send NAME`, or ""."""
+    return base64.b64decode(answer.first(name)).decode(errors="replace")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -171,25 +169,32 @@ class RouteProbe:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Takeover:
-    """Where `init --from` finds a tool's proxy on a host that was set up by hand."""
+class ConfigFiles:
+    """Files in which somebody else may have set a tool's proxy, and their parser."""
 
-    files: tuple[str, ...]
-    """The files to fetch, which may have the shell's wildcards."""
-    path_pattern: str
-    """A regular expression that picks this tool's files out of the files that were fetched for all tools."""
-    find_settings: Callable[[str, str], Iterable[tuple[str, str]]] = find_assignments
-    """Yields a pair (kind, value) for each proxy setting in a file. The kind is `http`, `https`, `ftp` or `no`.
+    paths: tuple[str, ...]
+    """In a path, `~` is a user's home, and `*` is any text."""
+    parse: Callable[[str], Iterable[Setting]]
+    """Yields the proxy settings in a file's text, except those for a single destination."""
+    kind: str = ""
+    """Makes `proxy set` disable the overriding settings. It is `PROGRAM` or `PROGRAM-VARIANT`, and hosts store it.
 
-    The arguments are the file's path, and its text without comments.
+    In a folder, the order of the files matters, so `facts/proxy_overrides.sh` must list the paths with `*` itself.
     """
+
+    @property
+    def paths_of_root(self) -> list[str]:
+        return [path.replace("~", "/root") for path in self.paths]
+
+    def find_overriding(self, text: str) -> list[Setting]:
+        return [setting for setting in self.parse(text) if setting.overrides]
 
 
 @dataclass(frozen=True, kw_only=True)
 class ProxyTool:
     """A tool that mesosctl configures for the proxy.
 
-    `readers`, `probes` and `takeover` are optional. For example, `proxy test` skips a tool that has no `probes`.
+    `readers`, `probes` and `files` are optional. For example, `proxy test` skips a tool that has no `probes`.
     """
 
     switch: str
@@ -210,7 +215,7 @@ class ProxyTool:
     """Returns a sentence for each setting that the tool cannot work with. It is called only if the tool is on."""
     readers: tuple[SettingsReader, ...] = ()
     probes: tuple[RouteProbe, ...] = ()
-    takeover: Takeover | None = None
+    files: tuple[ConfigFiles, ...] = ()
 
     def is_switched_on(self, cluster: Cluster) -> bool:
         tools = cluster.proxy.tools

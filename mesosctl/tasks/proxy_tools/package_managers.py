@@ -7,19 +7,29 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import partial
 
 from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy.tool import (
+from mesosctl.tasks.proxy_tools.settings import (
+    Remedy,
+    Setting,
+    find_end_of_our_block,
+    list_ini_entries,
+    make_setting,
+)
+from mesosctl.tasks.proxy_tools.tool import (
+    ConfigFiles,
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    Takeover,
+    decode_sent_text,
     excuse_networks,
     list_shown_urls,
 )
@@ -27,6 +37,8 @@ from mesosctl.templates import render
 
 APT_CONF = "/etc/apt/apt.conf.d/90mesosctl-proxy"
 DNF_CONF = {"dnf": "/etc/dnf/dnf.conf", "yum": "/etc/yum.conf"}
+_APT_TOKEN = re.compile(r'/\*.*?\*/|(?://|#)[^\n]*|(?P<word>"[^"\n]*"|[{};]|[^\s{};"]+)', re.DOTALL)
+_APT_KEY = re.compile(r"(binary::apt(?:-get)?::)?acquire::(https?|ftp)::proxy(-?auto-?detect)?")
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -99,12 +111,61 @@ def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
     return "" if target in no_proxy.list_exact_hosts(cluster) else "this tool supports domains only for its own sources"
 
 
-def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield (scheme, URL) for each proxy in a configuration file of apt, dnf or yum, for `init --from`."""
-    for match in re.finditer(r'Acquire::(https?|ftp)::Proxy\s+"([^"]+)"', text, re.IGNORECASE):
-        yield match[1].lower(), match[2]
-    for match in re.finditer(r"^proxy\s*=\s*(\S+)", text, re.MULTILINE):
-        yield "http", match[1]
+def _parse_apt_conf(text: str, *, follows_ours: bool = True) -> Iterator[Setting]:
+    for name, key_word, value_word in _list_apt_entries(text):
+        if key := _APT_KEY.fullmatch(name):
+            for_one_program, scheme, runs_script = key.groups()
+            value = value_word[0].strip('"')
+            yield Setting(
+                subject=scheme,
+                value=value,
+                key_span=key_word.span(),
+                value_span=value_word.span(),
+                remedy=Remedy.RENAME,
+                overrides=bool(value if runs_script else (follows_ours or for_one_program)),
+                is_program=bool(runs_script),
+            )
+
+
+def list_apt_exceptions(text: str) -> Iterator[str]:
+    """Yield the servers that have a proxy setting of their own, which may be `DIRECT`."""
+    for name, _, _ in _list_apt_entries(text):
+        if key := re.fullmatch(r"acquire::(?:https?|ftp)::proxy::(.+)", name):
+            yield key[1]
+
+
+def _list_apt_entries(text: str) -> Iterator[tuple[str, re.Match[str], re.Match[str]]]:
+    """Yield the full name in lower case, the key and the value of each `A::B "value";` and `A { B "value"; };`."""
+    scopes: list[str] = []
+    words: list[re.Match[str]] = []
+    for token in _APT_TOKEN.finditer(text):
+        if not token["word"]:
+            continue
+        if token[0] not in ("{", "}", ";"):
+            words.append(token)
+            continue
+
+        if len(words) == 2:
+            yield "::".join([*scopes, words[0][0]]).lower(), words[0], words[1]
+
+        if token[0] == "{":
+            scopes.append(words[0][0] if words else "")
+        elif token[0] == "}":
+            del scopes[-1:]
+        words = []
+
+
+def _parse_dnf_conf(text: str) -> Iterator[Setting]:
+    subjects = {"main.proxy": "any", "main.proxy_username": "username", "main.proxy_password": "password"}
+    our_position = find_end_of_our_block(text)
+    for name, match in list_ini_entries(text):
+        if name in subjects:
+            yield make_setting(match, subjects[name], Remedy.COMMENT, overrides=match.start() > our_position)
+
+
+def _parse_shown_dnf(answer: PrintedValues) -> dict[str, str]:
+    values = {setting.subject: setting.value for setting in _parse_dnf_conf(decode_sent_text(answer, "dnf"))}
+    return {"proxy": values.get("any", "")}
 
 
 # The part of `proxy show` that reads apt's settings, or dnf's on a host without apt. For apt, it extracts from
@@ -121,7 +182,7 @@ else
 	for _file in /etc/dnf/dnf.conf /etc/yum.conf; do
 		if [ -f $_file ]; then
 			tell tool dnf
-			sed -n 's/^proxy *= *//p' $_file | setting dnf proxy
+			send dnf <$_file
 			break
 		fi
 	done
@@ -149,8 +210,6 @@ try_dnf() {
 """  # noqa: E501
 
 
-# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
-# tools in the output.
 TOOL = ProxyTool(
     switch="packages",
     title="the package manager",
@@ -165,7 +224,13 @@ TOOL = ProxyTool(
             unordered_keys=("DIRECT",),
         ),
         # dnf needs no script of its own, because `_SHOW_SCRIPT` above reads its settings too.
-        SettingsReader(name="dnf", position=50, script="", list_declared=_list_expected_dnf_settings),
+        SettingsReader(
+            name="dnf",
+            position=50,
+            script="",
+            list_declared=_list_expected_dnf_settings,
+            parse_settings=_parse_shown_dnf,
+        ),
     ),
     probes=(
         RouteProbe(
@@ -185,9 +250,11 @@ TOOL = ProxyTool(
             find_excuse=lambda cluster, target: "this tool supports no exceptions",
         ),
     ),
-    takeover=Takeover(
-        files=("/etc/apt/apt.conf", "/etc/apt/apt.conf.d/*", "/etc/yum.conf", "/etc/dnf/dnf.conf"),
-        path_pattern=r"/etc/apt/.*|/etc/yum\.conf|/etc/dnf/dnf\.conf",
-        find_settings=_find_settings,
+    files=(
+        ConfigFiles(kind="apt", paths=("/etc/apt/apt.conf",), parse=_parse_apt_conf),
+        ConfigFiles(
+            kind="apt-early", paths=("/etc/apt/apt.conf.d/*",), parse=partial(_parse_apt_conf, follows_ours=False)
+        ),
+        ConfigFiles(kind="dnf", paths=tuple(DNF_CONF.values()), parse=_parse_dnf_conf),
     ),
 )
