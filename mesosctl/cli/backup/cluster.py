@@ -132,6 +132,7 @@ def backup(
 
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo), uses_proxy=False)
     # Check the target file first, so that a mistake shows before any host is contacted.
+    file = saving.follow_link(file)
     replaces_file = saving.check_target(file)
 
     # Fetch what was changed from other operators' machines, so that the saved keys and settings are current.

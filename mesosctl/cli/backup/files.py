@@ -25,7 +25,7 @@ from mesosctl.errors import UsageError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, generations, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
-from mesosctl.operations.backup.saving import BackupWritten, SavePlan
+from mesosctl.operations.backup.saving import BackupWritten, SavePlan, follow_link
 from mesosctl.support.text import list_some, plural, printable
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -73,7 +73,7 @@ def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
 
     if apps := sorted({instance.app for instance in archive.unsaved}):
         echo(f"note: {file} is a partial backup, and lacks data of {printable(list_some(apps, 'in all'))}", err=True)
-    if older_backups := previous.list_kept_backups(file):
+    if older_backups := previous.list_kept_backups(follow_link(file)):
         echo(f"note: an earlier file was kept because it may hold more: {older_backups[-1]}", err=True)
     return archive, passphrase
 

@@ -9,6 +9,7 @@ those backups.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -119,6 +120,17 @@ def collect(
     except OSError as error:
         raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
     return contents, list(control_machine.describe_export(contents, inventory, loaded))
+
+
+def follow_link(file: Path) -> Path:
+    """Return the target if `file` is a symbolic link, which an atomic write would replace. Raises RefusedError."""
+    try:
+        # Unlike `resolve`, `stat` obeys the kernel's protection against other users' links in folders like /tmp.
+        with suppress(FileNotFoundError):
+            file.stat()
+        return file.resolve() if file.is_symlink() else file
+    except OSError as error:
+        raise RefusedError(f"cannot be opened: {error.strerror}", where=str(file), fix="choose another file") from None
 
 
 def check_target(file: Path) -> bool:

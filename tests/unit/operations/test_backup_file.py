@@ -13,7 +13,7 @@ import pytest
 from mesosctl import __version__
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
-from mesosctl.operations.backup import contents, previous, sealed
+from mesosctl.operations.backup import contents, generations, previous, saving, sealed
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, Znode
 from tests.unit.cli.command_line import run
 
@@ -243,3 +243,20 @@ def test_check_needs_no_inventory_and_reads_every_volume(tmp_path: Path, monkeyp
     for damaged in (b"", whole[:-1], whole + b"\n", whole[:-100] + bytes(50) + whole[-50:]):
         path.write_bytes(damaged)
         assert run(*check).returncode == 4
+
+
+def test_backups_through_a_link_are_stored_at_its_target(tmp_path: Path) -> None:
+    link, disk = tmp_path / "link", tmp_path / "disk"
+    disk.mkdir()
+    link.symlink_to("disk/file")
+    for _ in range(2):
+        generations.store(saving.follow_link(link), CONTENTS, PASSPHRASE, keep=2)
+
+    assert (link.is_symlink(), len(list(disk.iterdir()))) == (True, 2)
+    assert saving.follow_link(Path("no-link")) == Path("no-link")
+
+
+def test_a_loop_of_links_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to("link")
+    with pytest.raises(RefusedError, match="symbolic links"):
+        saving.follow_link(tmp_path / "link")
