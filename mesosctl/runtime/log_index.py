@@ -62,8 +62,8 @@ class LogIndex:
     @contextmanager
     def lock(self, timeout: float) -> Iterator[None]:
         """Keep others from rotating, indexing or reading the sandbox's logs."""
-        with suppress(FileExistsError):
-            os.mkdir(self._folder, 0o700)
+        if not os.access(self._folder, os.F_OK):
+            self._folder.mkdir(0o700, exist_ok=True)
         deadline = time.monotonic() + timeout
         with _open(self._folder, os.O_RDONLY | os.O_DIRECTORY) as folder:
             while True:

@@ -23,6 +23,7 @@ from mesosctl.shared.log_pages import Mark
 
 _RETRY_SECONDS = 1.0
 _LOCK_SECONDS = 2.0
+_MARK_INTERVAL_NS = 10**8
 _TAIL_BYTES = 1024
 """How much of the copied output is kept, to find the same place in Docker's log."""
 _OVERLAP_NS = 10 * 10**9
@@ -51,6 +52,8 @@ class OutputCopier:
         """`sandbox` is the folder of the files that this process writes to. Without it, no times are recorded."""
         files = {STDOUT: "stdout", STDERR: "stderr"} if sandbox else {}
         self._indexes = {stream: LogIndex(f"{sandbox}/{file}") for stream, file in files.items()}
+        self._write_times: dict[int, tuple[int, int]] = {}
+        """For each stream, the time of the last mark, and of the last unmarked output after it or else 0."""
         self._engine = engine
         self._name = name
         self._tty = tty
@@ -147,11 +150,27 @@ class OutputCopier:
             except OSError:
                 index = None
 
-            while data:
-                data = data[os.write(descriptor, data) :]
+            unwritten = data
+            while unwritten:
+                unwritten = unwritten[os.write(descriptor, unwritten) :]
             if index:
-                end = index.load_layout().start + os.fstat(descriptor).st_size
-                index.add_mark(Mark(end, time_ns // 1000, time_ns // 1000))
+                self._record_time(index, descriptor, len(data), time_ns)
+
+    def _record_time(self, index: LogIndex, descriptor: int, length: int, time_ns: int) -> None:
+        """Record the time of the last `length` bytes, unless they closely follow the last mark.
+
+        The agent dates unmarked output by the file's time, so older lines from Docker's log always need their mark.
+        """
+        marked_ns, previous_ns = self._write_times.get(descriptor, (0, 0))
+        if marked_ns <= time_ns <= time.time_ns() < marked_ns + _MARK_INTERVAL_NS:
+            self._write_times[descriptor] = marked_ns, time_ns
+            return
+
+        end = index.load_layout().start + os.fstat(descriptor).st_size
+        if previous_ns:
+            index.add_mark(Mark(end - length, previous_ns // 1000, previous_ns // 1000))
+        index.add_mark(Mark(end, time_ns // 1000, time_ns // 1000))
+        self._write_times[descriptor] = time_ns, 0
 
 
 def _find_undelivered(entries: Sequence[LogEntry], progress: _Progress) -> bytes:

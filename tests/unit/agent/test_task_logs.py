@@ -299,6 +299,21 @@ def test_an_older_marathon_is_mentioned_if_its_file_has_too_few_lines(task):
     assert [list_notes(task.read(count)) for count in (4, 6)] == [[], [OLD_MARATHON]]
 
 
+def test_a_containers_burst_of_lines_gets_two_marks(task, capfd, monkeypatch):
+    async def output(name, **options):
+        for offset in (*range(100), 60 * MICROSECONDS):
+            task.now = START + offset
+            yield 1, b"\n"
+
+    monkeypatch.setattr("mesosctl.runtime.docker.output.time", task_logs.time)
+    copier = OutputCopier(SimpleNamespace(output=output), "c", tty=False, sandbox=str(task.sandbox))
+    asyncio.run(copier.copy_attached(lambda: None))
+
+    marks = [(mark.end, mark.latest - START) for mark in LogIndex(str(task.path)).iter_marks()]
+    assert marks == [(1, 0), (100, 99), (101, 60 * MICROSECONDS)]
+    assert capfd.readouterr().out == "\n" * 101
+
+
 def test_lines_from_dockers_log_keep_their_timestamps(task, capfd):
     async def read_log(name, **options):
         yield LogEntry(1, 5000, b"one\n")
