@@ -132,6 +132,14 @@ class ClusterConnection(ClusterApis):
             return self._refresh_secrets(cluster)
         return cluster
 
+    def _connect_to_server(self, url: str, login: Login | None) -> HttpClient:
+        try:
+            return super()._connect_to_server(url, login)
+        except MesosctlError as error:
+            if not self._url and (local := self._find_dev()):
+                error.fix = f"for the cluster of `mesosctl dev`, pass -m {local.url}. For the inventory's: {error.fix}"
+            raise
+
     def _refresh_secrets(self, cluster: DeclaredCluster) -> DeclaredCluster:
         """Fetch the current passwords and certificates from a master over SSH, and return the reloaded cluster.
 

@@ -22,6 +22,7 @@ FEATURES = {
         "integration/test_image_pruning",
         "integration/test_image_pulls",
         "integration/test_jobs_failover",
+        "integration/test_readme",
         "integration/test_registry_login",
         "integration/test_releases_across_versions",
     ),
