@@ -20,7 +20,11 @@ def test_an_app_answers_until_the_demo_is_removed(tmp_path: Path) -> None:
     without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
     try:
-        [url] = re.findall(r"The app: +(\S+)", demo("up", folder))
+        screen = demo("up", folder)
+        for line in ("server.3=10.0.0.13", "MESOS_quorum=2", "+ export http_proxy=http://new.example.com:8080/"):
+            assert line in screen
+
+        [url] = re.findall(r"The app: +(\S+)", screen)
         with without_proxy.open(url, timeout=60) as answer:
             assert b"<title>" in answer.read()
     finally:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -17,15 +18,21 @@ from mesosctl import dev
 from tests.helpers.tiers.demo import four_lines, get
 
 MESOSCTL = (sys.executable, "-m", "mesosctl")
+HOST = "10.0.0.11"
+EXCERPTS = {
+    "etc/profile.d/proxy.sh": r"export https?_proxy",
+    "etc/apt/apt.conf.d/90mesosctl-proxy": r"Acquire::https?::Proxy ",
+    "etc/zookeeper/conf/zoo.cfg": r"dataDir|clientPort|server\.",
+    "usr/local/etc/mesos/mesos-master-env.sh": r"export MESOS_(ip|zk|quorum|work_dir)=",
+}
+"""The files that the demo shows, each with a pattern for the beginning of its main lines."""
 
 
 def up(folder: Path) -> None:
     down(folder)
     folder.mkdir(parents=True)
-    inventory, app = folder / "inventory.yaml", folder / "web.json"
-    inventory.write_text(four_lines())
-    print(f"So the demo renders the README's inventory, and runs an app on this machine.\n\n{four_lines()}", end="")
-    _type("render", str(folder / "hosts"), str(inventory))
+    app = folder / "web.json"
+    _show_host_files(folder)
     if sys.platform != "linux":
         print("\nThe app is left out: `mesosctl dev` needs Linux.")
         return
@@ -42,6 +49,36 @@ def up(folder: Path) -> None:
     title = get(web).partition("<title>")[2].partition("</title>")[0]
     print(f"\nThe app:     {web}  ({title})\nThe master:  {cluster.urls['master']}\nMarathon:    {marathon}")
     print("Stop it all with: make demo-down")
+
+
+def _show_host_files(folder: Path) -> None:
+    """Print the main lines of one host's files, and what another proxy changes there."""
+    print(f"So the demo renders the README's inventory, and runs an app on this machine.\n\n{four_lines()}", end="")
+    before = _render(folder / "hosts", four_lines())
+    print(f"\nExcerpts of what `bootstrap` would write to {HOST}; all files are in {folder / 'hosts'}")
+    for path, pattern in EXCERPTS.items():
+        print(f"/{path}", *(line for line in before[path] if re.match(pattern, line)), sep="\n    ")
+
+    after = _render(folder / "other-proxy", four_lines().replace("proxy.example.com", "new.example.com"))
+    print("\nWith the proxy new.example.com instead, the first change in each file is:")
+    for path, lines in before.items():
+        # Placeholders for keys and passwords may differ too.
+        changes = [(old, new) for old, new in zip(lines, after[path], strict=False) if "new.example.com" in new]
+        if changes:
+            old, new = changes[0]
+            print(f"/{path.removesuffix('.block-proxy')}\n  - {old.strip()}\n  + {new.strip()}")
+
+
+def _render(target: Path, inventory_text: str) -> dict[str, list[str]]:
+    """Run `mesosctl render`, and return the lines of each file of `HOST`, by its path."""
+    inventory = target.with_suffix(".yaml")
+    inventory.write_text(inventory_text)
+    done = subprocess.run([*MESOSCTL, "render", target, inventory], capture_output=True, text=True, check=False)
+    if done.returncode:
+        sys.exit(done.stderr)
+
+    files = sorted(path for path in (target / HOST).rglob("*") if path.is_file())
+    return {str(path.relative_to(target / HOST)): path.read_text().splitlines() for path in files}
 
 
 def down(folder: Path) -> None:
