@@ -52,7 +52,7 @@ unit-tests:
     - chown -R tester .
     - runuser --user tester -- make test
 
-# The test suite (CONTRIBUTING.md). It needs a runner with the shell executor, as root on Debian 12, with the tag debian-12.
+# The test suite (tests/README.md). It needs a runner with the shell executor, as root on Debian 12, with the tag debian-12.
 .suite:
   tags: [debian-12]
   variables:

@@ -62,7 +62,7 @@ endif
 test: lint-style  ## The same for everybody: ruff, mypy, the unit tests, and one app on the real runtime
 	@$(MAKE) --no-print-directory --jobs=2 lint-types app-and-unit NICE=nice
 	@$(LEFT_OUT) $(REPORTS)/unit.xml $(REPORTS)/app.xml
-	@echo "make test has passed. The other tiers are described in CONTRIBUTING.md:"
+	@echo "make test has passed. The other tiers are described in tests/README.md:"
 	@echo "  make test-programs   real programs on this machine; as root also the README's cluster"
 	@echo "  make test-hosts      what can lose data or quorum, on local hosts; needs root"
 	@echo "  make test-slow       long scenarios, other systems and versions; needs root"

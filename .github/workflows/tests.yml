@@ -1,5 +1,5 @@
 ---
-# The slow tier every night, and the others for every push. See CONTRIBUTING.md.
+# The slow tier every night, and the others for every push. See tests/README.md.
 #
 # These jobs need a runner of your own: Debian 12, root, and a Docker engine that they can start. They are skipped until
 # you add such a runner, with the label debian-12, and set the repository variable MESOSCTL_PRIVATE_RUNNER to true.

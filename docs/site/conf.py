@@ -25,6 +25,7 @@ include_patterns = [
     "docs/**.md",
     *(f"{folder}/**/README.md" for folder in ("examples", "mesosctl", "roles", "tests")),
     "roles/README.md",
+    "tests/README.md",
     "vagrant/README.md",
 ]
 exclude_patterns = [".venv", ".git", "build"]
