@@ -30,6 +30,7 @@ OTHER_YAML = {
     "services",
     "labels",
     "portMappings",
+    "upgradeStrategy",
     "volumes",
     "mesosctl_cluster",
     "mesosctl_host",
