@@ -63,6 +63,9 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
     # and the data would be lost.
     if data_loss := list(zookeeper_members.check_data_kept_by_reset(cluster, facts, survey.facts)):
         return data_loss
+    # Such an inventory takes its ids from the hosts, so a wrong myid, which is refused anyway, looks like a new member.
+    if cluster.origins.has_role_lists and any(zookeeper.check_server_ids(cluster, facts)):
+        return ()
 
     # If the run adds or removes ZooKeeper servers one at a time, only its first step has to be safe now.
     changes = members.plan_changes(cluster, facts) if survey.changes_members else ()

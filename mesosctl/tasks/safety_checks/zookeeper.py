@@ -27,7 +27,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             yield from _check_readable(host, facts[host.name].zookeeper)
             yield from _check_transaction_log(host, facts[host.name].zookeeper)
             yield from _check_data_move(cluster, host, facts[host.name])
-    yield from _check_server_ids(cluster, facts)
+    yield from check_server_ids(cluster, facts)
     yield from _check_peer_ports(cluster, facts)
 
 
@@ -182,7 +182,7 @@ def _check_data_move(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pro
             return
 
 
-def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change a server's id. The server would forget its votes, and could vote twice."""
     configured_ensembles = find_configured_ensembles(cluster, facts)
     for host in cluster.with_role(Role.ZOOKEEPER):

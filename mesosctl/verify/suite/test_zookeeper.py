@@ -127,8 +127,9 @@ def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     # The inventory lists its hosts by role (`has_role_lists`), and therefore declares no ids. Compare `myid` with the
     # id that zoo.cfg gives this host instead.
     assert myid.isdecimal(), f"it is {myid}"
-    if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
-        listed = read_zoo_cfg(host).get(f"server.{myid}", "").partition(";")[0]
+    config = read_zoo_cfg(host)
+    if len(cluster.with_role(Role.ZOOKEEPER)) > 1 or any(name.startswith("server.") for name in config):
+        listed = config.get(f"server.{myid}", "").partition(";")[0]
         assert listed == format_server_line(node, cluster), (
             f"it is {myid}, which zoo.cfg gives to {listed or 'no server'}"
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -182,9 +183,27 @@ def test_a_wrong_myid_is_repaired_in_its_file_if_the_inventory_has_lists(myid: s
     declared = replace(declared, hosts=hosts, origins=replace(declared.origins, has_role_lists=True))
     wrong = member(1, members, directories={DATA: replace(WRITTEN, myid=myid)})
     refusals = found(declared, {1: wrong, 2: member(2, members, "leader"), 3: member(3, members)})
-    [refusal] = (refusal for refusal in refusals if refusal.id == "zookeeper-id")
+    [refusal] = refusals
     assert refusal.text == f"its ZooKeeper has the id {myid} in {DATA}/myid, but zoo.cfg gives its address the id 1"
     assert refusal.fix.startswith(f"write 1 into {DATA}/myid")
+
+
+def test_verify_finds_the_wrong_myid_of_a_single_server(pytestconfig: pytest.Config) -> None:
+    pytestconfig.addinivalue_line("markers", "check: the mark that importing verify's suite needs")
+    from mesosctl.verify.suite import test_zookeeper as checks
+
+    declared = cluster([1])
+    declared = replace(declared, origins=replace(declared.origins, has_role_lists=True))
+    listed = f"server.1={server(1).address}:2888:3888"
+
+    def verify(myid: str, zoo_cfg: str) -> None:
+        host = Mock(check_output=lambda command, path: zoo_cfg if path == CONFIG else myid)
+        checks.test_zookeeper_id(host, server(1), declared)
+
+    verify("1", listed)
+    verify("7", "clientPort=2181")
+    with pytest.raises(AssertionError, match="it is 7"):
+        verify("7", listed)
 
 
 def test_an_id_that_others_know_stays_even_if_its_host_is_down() -> None:
