@@ -108,18 +108,12 @@ def up(
         try:
             return _create_lab(docker, name, hosts, image, progress, release)
         except BaseException:
-            # `OWN_ENGINE` is the private Docker engine that mesosctl starts for labs. Do not leave it running without
-            # any lab.
-            if docker == OWN_ENGINE and not _list_lab_names(docker):
-                stop_own_engine()
+            _stop_engine_if_unused(docker)
             raise
 
 
 def down(name: str) -> bool:
-    """Remove a lab, even if it is incomplete, and return whether the lab existed.
-
-    If mesosctl started a private Docker engine for labs, that engine is stopped when the last lab is removed.
-    """
+    """Remove a lab, even if it is incomplete, and return whether the lab existed."""
     # `find_running_engine` raises RefusedError for any user but root. Call it before taking the lock, which would fail
     # with a less helpful error.
     if not find_running_engine():
@@ -140,11 +134,16 @@ def down(name: str) -> bool:
                 docker.run("volume", "rm", "--force", *volumes)
             if networks := docker.run("network", "ls", "--quiet", "--filter", label_filter).split():
                 docker.run("network", "rm", *networks)
-            if docker == OWN_ENGINE and not _list_lab_names(docker):
-                stop_own_engine()
+            _stop_engine_if_unused(docker)
 
     lab_state(name).remove()
     return exists
+
+
+def _stop_engine_if_unused(docker: DockerEngine) -> None:
+    """Stop the private engine that mesosctl has started for labs, if it has no lab and runs no other container."""
+    if docker == OWN_ENGINE and not _list_lab_names(docker) and not docker.run("ps", "--quiet").strip():
+        stop_own_engine()
 
 
 def _create_lab(

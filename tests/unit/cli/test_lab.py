@@ -8,9 +8,11 @@ import os
 import signal
 import subprocess
 import time
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -18,7 +20,7 @@ from mesosctl import cli, lab
 from mesosctl.distribution import debian
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inventory.load import load_inventory
-from mesosctl.lab import docker, image, machine, user_image
+from mesosctl.lab import docker, image, lifecycle, machine, user_image
 from mesosctl.lab.docker import DockerEngine
 from mesosctl.lab.inventory import assign_roles, render_lab_inventory
 from mesosctl.lab.state import LabState
@@ -326,3 +328,18 @@ def test_hosts_do_not_share_the_cpu_time_of_one_process(
 ) -> None:
     monkeypatch.setattr(DockerEngine, "run", lambda self, *arguments: driver)
     assert DockerEngine().make_cpu_share_options() == options
+
+
+@pytest.mark.parametrize(("containers", "stops"), [("", 1), ("0123abcd\n", 0)])
+def test_the_engine_outlives_the_last_lab_only_for_other_containers(containers: str, stops: int) -> None:
+    engine, stop = Mock(run=lambda *words: "" if "--filter" in words else containers), Mock()
+    with patch.multiple(
+        lifecycle,
+        OWN_ENGINE=engine,
+        find_running_engine=lambda: engine,
+        stop_own_engine=stop,
+        hold_machine_lock=lambda *_: nullcontext(),
+        lab_state=Mock(),
+    ):
+        lifecycle.down("last")
+    assert stop.call_count == stops
