@@ -31,7 +31,7 @@ from mesosctl.cli.screen import echo
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Cluster
-from mesosctl.model.report import Action, Report, Status
+from mesosctl.model.report import Report, Status
 from mesosctl.model.shared_files import advise_on_shared_files
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
@@ -171,9 +171,7 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
 
 def _suggest_next_command(plan: BootstrapPlan, outcome: Upgraded) -> str:
     """Return the command to run after a bootstrap that has changed something."""
-    # If a service was only enabled and not started, the cluster is not running yet.
-    needs_start = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
-    command = "mesosctl start-cluster" if needs_start else "mesosctl status"
+    command = "mesosctl start-cluster" if plan.leaves_services_stopped(outcome.report) else "mesosctl status"
 
     # If the run has changed more than versions (`other_changes`), a rollback may not work, so it is not suggested.
     can_roll_back = plan.upgrade and not plan.upgrade.other_changes

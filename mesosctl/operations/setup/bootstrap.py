@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.extras import Skippable, find_unused_facts
 from mesosctl.inspection.status import disasters
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.report import Status
+from mesosctl.model.report import Action, Report, Status
 from mesosctl.operations import hooks, port_filters, workflow
 from mesosctl.operations.access import agent_logins, operator_key
 from mesosctl.operations.agents import agent_changes
@@ -56,6 +56,13 @@ class BootstrapPlan(Plan):
     """The change of addresses in the port filters that `--limit` leaves out, or None if they need none."""
     failed_checks: tuple[Problem, ...] = ()
     """The preflight checks that new hosts have failed, and that cause only a warning because of `--yes`."""
+
+    def leaves_services_stopped(self, report: Report) -> bool:
+        """Whether the run has only enabled a service that was not running."""
+        facts = self.changes[0].context.facts if self.changes else {}
+        running = {(name, service) for name in facts for service in facts[name].running}
+        enabled = {(name, result.subject) for name, result in report.results() if result.actions == {Action.ENABLE}}
+        return bool(enabled - running)
 
     def list_changes_to_installed_hosts(self) -> list[str]:
         """Return the ids of the resources that the dry run would change on hosts that are already set up."""

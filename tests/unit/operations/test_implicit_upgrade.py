@@ -10,6 +10,8 @@ import yaml
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inspection.status import status
+from mesosctl.model.report import Action, Result, Status
+from mesosctl.operations.setup.bootstrap import BootstrapPlan
 from mesosctl.operations.upgrade import steps
 from mesosctl.resources.types import Archive
 from mesosctl.tasks.status import HostStatus
@@ -146,3 +148,10 @@ def test_no_rollback_is_promised_after_a_change_that_can_prevent_it(change, opti
     screen = mesosctl(f"bootstrap -y {options}").out
     assert "can prevent a rollback" in screen
     assert screen.endswith(("Next: mesosctl status\n", "Next: mesosctl start-cluster\n"))
+
+
+@pytest.mark.parametrize(("service", "needs_start"), [("zookeeper", False), ("marathon", True)])
+def test_an_enabled_service_needs_start_cluster_only_if_it_is_stopped(service, needs_start, hosts):
+    plan = BootstrapPlan(changes=(Mock(context=Mock(facts={"m1": hosts["m1"].facts})),))
+    result = Result(resource="service", status=Status.CHANGED, subject=service, actions=frozenset({Action.ENABLE}))
+    assert plan.leaves_services_stopped(Mock(results=lambda: [("m1", result)])) is needs_start
