@@ -14,6 +14,7 @@ from collections.abc import Callable
 import pytest
 from testinfra.host import Host
 
+from mesosctl.errors import UsageError
 from mesosctl.model import Cluster
 from mesosctl.model import Host as Node
 from mesosctl.verify.http import Ask
@@ -30,9 +31,16 @@ def cluster(pytestconfig: pytest.Config) -> Cluster:
 
 
 @pytest.fixture(scope="session")
-def on(pytestconfig: pytest.Config) -> Callable[[Node], Host]:
-    """testinfra's host for any host of the inventory."""
-    return pytestconfig.stash[ON]
+def on(pytestconfig: pytest.Config) -> Callable[[Node | str], Host]:
+    """testinfra's host for any host of the inventory, or for its name."""
+    declared = pytestconfig.stash[CLUSTER]
+
+    def connect(node: Node | str) -> Host:
+        if isinstance(node, str) and not declared.has_host(node):
+            raise UsageError(f"the inventory has no host {node!r}", fix=f"use a name such as {declared.hosts[0].name}")
+        return pytestconfig.stash[ON](declared.host(node) if isinstance(node, str) else node)
+
+    return connect
 
 
 @pytest.fixture(scope="session")

@@ -253,6 +253,7 @@ def _print_report(
     echo(f"\nverify {cluster}: {overall}; {totals}")
     # This advice applies only to mesosctl's own checks, and not to the user's tests from --suite.
     if has_shipped_check_failed(results):
+        echo("→ if hosts have just booted, wait until `mesosctl status` is green, and verify again")
         echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
 

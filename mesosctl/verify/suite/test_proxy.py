@@ -253,8 +253,9 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The Docker engine pulls images through the proxy"""
     assert_not_overridden(host, node, cluster, "docker")
 
-    info = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
-    http, https, direct_hosts = info.split("|")
+    info = host.run("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
+    assert info.succeeded, "the Docker engine does not answer, so its proxy is unknown"
+    http, https, direct_hosts = info.stdout.strip().split("|")
     # `docker info` masks the credentials in a proxy's URL.
     masked_urls = {
         scheme: URL_CREDENTIALS.sub("//xxxxx:xxxxx@", url) for scheme, url in get_expected_urls(cluster).items()

@@ -154,3 +154,13 @@ def test_the_files_of_an_unreachable_host_are_listed_as_not_checked(cli, hosts):
     hosts["a1"].is_up = False
     omission = json.loads(cli("verify -k managed_files -o json", 1).out)["not_checked"][-1]
     assert omission == {"chapter": "Managed files", "reason": "the host could not be reached", "hosts": ["a1"]}
+
+
+def test_on_accepts_the_name_of_a_host(cli):
+    write_modules(
+        test_by_name="def test_known(on, cluster): assert on('m1') is on(cluster.host('m1'))\n"
+        "def test_unknown(on): on('m9')\n"
+    )
+    screen = cli("verify --suite site -k test_by_name", 1).out
+    assert "1 passed, 1 failed" in screen
+    assert "the inventory has no host 'm9'" in screen
