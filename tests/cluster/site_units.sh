@@ -2,7 +2,7 @@
 # Docker through site-shop, and the administrator has stopped site-off. site-loose declares no dependency.
 set -e
 # shellcheck disable=SC2046 # a word for each library
-tar -ch /bin/sleep /bin/cat $(ldd /bin/sleep | grep -o '/[^ ]*') 2>/dev/null | docker import - site:1
+tar -ch /bin/sleep /bin/cat /bin/sh $(ldd /bin/sleep | grep -o '/[^ ]*') 2>/dev/null | docker import - site:1
 docker run --detach --init --name site-wiki site:1 /bin/sleep infinity
 
 cd /etc/systemd/system

@@ -125,6 +125,22 @@ def test_a_bad_setting_is_taken_back_even_after_an_interruption(cluster, setting
     assert cluster.sh("h1", f"cat {DAEMON_JSON}").strip() == SITE_SETTINGS
 
 
+def test_a_units_detached_container_counts_but_a_finished_job_does_not(cluster):
+    """Like `docker compose up -d`, site-db stays active whatever becomes of its container."""
+    database = "docker run -d --init --name db site:1 /bin/sh -c 'ulimit -n 500 && /bin/sleep infinity'"
+    start = "systemd-run -p Requires=docker.service -p After=docker.service"
+    cluster.sh("h1", f"{start} --unit site-db -p RemainAfterExit=yes -p 'ExecStop=docker rm -f db' {database}; sleep 5")
+
+    few_files = {"default-ulimits": {"nofile": {"Name": "nofile", "Hard": 64, "Soft": 64}}}
+    assert "do not run with Docker's new settings: db" in apply(cluster, "h1", few_files, expect=ExitCode.FAILED)
+    cluster.sh("h1", "docker top db && systemctl stop site-db")
+
+    job = "[Unit]\nRequires=docker.service\n[Service]\nExecStart=sh -c '! mkdir /run/job || sleep infinity'"
+    cluster.sh("h1", f'echo "{job}" >/etc/systemd/system/site-job.service; systemctl start site-job')
+    assert "exited without an error (site-job.service)" in apply(cluster, "h1", {"log-level": "error"})
+    assert_site_is_intact(cluster)
+
+
 def test_units_that_somebody_stops_after_an_interruption_stay_stopped(cluster):
     kill_at_next_restart(cluster)
     apply(cluster, "h1", {"log-level": "warn"}, expect=ExitCode.FAILED)

@@ -32,10 +32,11 @@ describe_dependents() {
 	done
 }
 
+is_job() { case $(show_property "$1" TriggeredBy) in *.timer* | *.path*) ;; *) return 1 ;; esac; }
+
 # runs_steadily UNIT: fails for a unit that may exit without our doing: a timer's job, or one that has just crashed.
 runs_steadily() {
-	systemctl is-active --quiet -- "$1" || return
-	case $(show_property "$1" TriggeredBy) in *.timer* | *.path*) return 1 ;; esac
+	systemctl is-active --quiet -- "$1" && ! is_job "$1" || return
 	case $(show_property "$1" NRestarts) in "" | 0) return 0 ;; esac
 	[ -z "$(find "/run/systemd/units/invocation:$1" -mmin -1 2>/dev/null)" ]
 }
@@ -52,7 +53,7 @@ list_recorded_dependents() {
 	_ailing=
 	sed 1d "$S/$1-units" | while read -r _dependent _need _started _enabled; do
 		if [ "$_writer" != $$ ]; then
-			[ "$(show_property "$_dependent" UnitFileState)" = "$_enabled" ] || continue
+			[ "$(show_property "$_dependent" UnitFileState)" = "$_enabled" ] && ! is_job "$_dependent" || continue
 			# systemd itself stops a unit if one that it depends on exits.
 			if was_stopped_again "$_dependent" "$_since" "$_started" && ! depends_on "$_dependent" $_ailing; then continue; fi
 			runs_steadily "$_dependent" || _ailing="$_ailing $_dependent"
@@ -108,10 +109,14 @@ start_dependents() {
 
 	# A first start may fail because Docker is still removing the unit's old container.
 	for _ in 1 2 3; do
-		timeout "$limit" systemctl start -- ${down_units:-$_required} 2>/dev/null
+		timeout "$limit" systemctl start -- $_required 2>/dev/null
 		_status=$?
 		down_units=$(list_unsteady_units $_required)
 		[ -n "$down_units" ] || return 0
+		if [ $_status = 0 ] && [ "$(systemctl is-active -- $down_units | sort -u)" = inactive ]; then
+			printf '%s\n' "note: after the restart of $1, these units started and then exited without an error (${down_units# })"
+			return 0
+		fi
 		[ $_status != 124 ] || break
 	done
 	return 1

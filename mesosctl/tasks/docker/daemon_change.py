@@ -81,7 +81,11 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
 
     if not restarts:
         return change
-    return replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
+
+    change = replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
+    if engine.is_damaged_by_reload and change.ends_with_reload(engine) and engine.info.get("ContainersRunning") == 0:
+        return replace(change, drain_reason="a temporary live-restore would end with a harmful reload")
+    return change
 
 
 def _prefers_restart(cluster: Cluster, host: Host, engine: DockerFacts, change: DaemonChange) -> bool:

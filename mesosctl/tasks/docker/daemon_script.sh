@@ -87,11 +87,17 @@ keeps_starting_containers() {
 	return 1
 }
 
-# keeps_units_running: fails if a unit that has stopped with Docker does not run with the new settings.
+# keeps_units_running: fails if a unit that has stopped with Docker, or its container, does not run with the new settings.
 keeps_units_running() {
-	start_dependents "$service" && rm -f "$S/$service-units" && return
-	printf '%s\n' "These units do not run with Docker's new settings:$down_units"
-	return 1
+	[ -e "$S/$service-units" ] || return 0
+	if ! start_dependents "$service"; then
+		printf '%s\n' "These units do not run with Docker's new settings:$down_units"
+		return 1
+	elif ! await_containers "$(cat "$R/names" 2>/dev/null)"; then
+		echo "These containers do not run with Docker's new settings: $_lost"
+		return 1
+	fi
+	rm -f "$S/$service-units"
 }
 
 # show_rejection: prints the errors that Docker has logged since `began`. The journal accepts only microseconds.

@@ -42,7 +42,7 @@ from mesosctl.templates.filters import sh
 AGENT_SERVICE = runtime_programs.AGENT.service
 TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
-RESUME_UNITS = '! awaits_units || resume_dependents "$service" || result=1'
+RESUME_UNITS = '! awaits_units || resume_dependents "$service"'
 _FINISH = "finish an interrupted restart of Docker"
 
 
@@ -69,8 +69,8 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
     wait_for_containers = AroundRestart(
         name="wait for the containers after Docker has restarted",
         check=f'{preamble}[ ! -e "$R" ] && ! awaits_units',
-        apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}result=0; {RESUME_UNITS}\n"
-        "release_ports; settle && exit $result",
+        apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}result=0; "
+        f"{RESUME_UNITS} || result=1; release_ports; settle && exit $result",
         # An earlier run may have had another reason for its restart than the caller has.
         purpose=Purpose(Topic.SERVICES, _FINISH, _FINISH) if engine.restarting else None,
     )
@@ -124,7 +124,8 @@ def _list_notes(engine: DockerFacts, survivors: str) -> Iterator[str]:
 
     # A temporary live-restore ends with a reload.
     if engine.is_damaged_by_reload:
-        yield f"if ! live_restore true && ! in_file true; then {format_note(describe_reload_damage(engine))}; fi"
+        warn = format_note(describe_reload_damage(engine))
+        yield f"if ! {{ live_restore true || in_file true || is_idle; }}; then {warn}; fi"
 
 
 def describe_dependent_units(engine: DockerFacts) -> str:
@@ -172,9 +173,11 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, survivors: str) -> l
         # The check succeeds, and the step is skipped, if no restart is due. It also succeeds if live-restore is on and
         # this run has already recorded the running containers. A dry run never records the containers, so in a dry run
         # it is enough that live-restore is on.
+        # An engine without containers is spared a harmful reload.
+        is_needless = "! due || is_idle" if engine.is_damaged_by_reload else "! due"
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {survivors} keep running",
-            check=f'{preamble}! due || {{ survives_restart && {{ [ "$w" = 0 ] || prepared; }}; }}',
+            check=f'{preamble}{is_needless} || {{ survives_restart && {{ [ "$w" = 0 ] || prepared; }}; }}',
             apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}keep_containers && hold_ports",
         )
         return [keep]

@@ -4,6 +4,7 @@
 #
 # R exists from before the restart until the engine is as it was: `by` names the program, `running` the containers that
 # must outlive the restart, `sum` is the checksum of daemon.json meanwhile, `before` what it held (absent: no such file).
+# `names` has the site's containers, which a unit may create again under the same name.
 # `was_on` exists if the daemon had live-restore although daemon.json lacked it.
 R=$S/docker-restart
 PENDING=$S/docker-settings.pending
@@ -46,6 +47,8 @@ awaits_units() {
 }
 
 answers() { timeout 20 "$docker" version >/dev/null 2>&1; }
+
+is_idle() { _ids=$(timeout 20 "$docker" ps --quiet) && [ -z "$_ids" ]; }
 
 live_restore() { [ "$(timeout 20 "$docker" info --format '{{.LiveRestoreEnabled}}' 2>/dev/null)" = "$1" ]; }
 
@@ -101,14 +104,27 @@ put_back() {
 # states IDS: id, name, whether it runs, exit code and health of each container that still exists.
 states() {
 	# shellcheck disable=SC2016,SC2086
-	[ -z "$1" ] || "$docker" inspect --format '{{.Id}} {{.Name}} {{.State.Running}} {{.State.ExitCode}} {{with .State.Health}}{{.Status}}{{end}}' $1 2>/dev/null
+	[ -z "$1" ] || "$docker" inspect --type container --format '{{.Id}} {{.Name}} {{and .State.Running (not .State.Restarting)}} {{.State.ExitCode}} {{with .State.Health}}{{.Status}}{{end}}' $1 2>/dev/null
 }
 
 # fine: of the lines of `states`, the ids of containers that run and are not known to be ill.
 fine() { sed -n 's/^\([^ ]*\) [^ ]* true [0-9]* \(healthy\|none\)\{0,1\}$/\1/p'; }
 
 # lost IDS: the names of those containers that ended with an error or are not healthy (yet).
-lost() { states "$1" | sed '/ true [0-9]* \(healthy\|none\)\{0,1\}$/d; / false 0 /d; s/^[^ ]* \/\([^ ]*\) .*/\1/' | tr '\n' ' '; }
+lost() { states "$1" | sed '/ true [0-9]* \(healthy\|none\)\{0,1\}$/d; / false 0 /d; s/^[^ ]* \/\([^ ]*\) .*/\1/' | sort -u | tr '\n' ' '; }
+
+# await_containers IDS: waits up to a minute until none of them is lost, and sets _lost. One that was lost must then stay
+# up, because a restart policy makes a crashing container run for moments.
+await_containers() {
+	_needed=1
+	for _ in $(seq 60); do
+		_lost_now=$(lost "$1")
+		if [ -n "$_lost_now" ]; then _lost=$_lost_now _needed=3; else _needed=$((_needed - 1)); fi
+		[ $_needed != 0 ] || return 0
+		command sleep 1
+	done
+	return 1
+}
 
 # prepared: whether this program has made the daemon leave its containers alone.
 prepared() { [ "$(cat "$R/by" 2>/dev/null)" = $$ ]; }
@@ -128,6 +144,8 @@ turn_on_for_restart() {
 keep_containers() {
 	mkdir -p "$R" && put_back || return
 	states "$("$docker" ps --quiet --no-trunc)" | fine >"$R/running"
+	# One that has only just started may be crashing already.
+	"$docker" ps --format '{{.Names}} {{.Status}}' | sed -En '/^mesos-|Up (Less|[1-4] second)|unhealthy|starting/d; s/ Up .*//p' >"$R/names"
 	if ! survives_restart; then
 		find_config || { delete_tree "$R"; return 1; }
 		if ! turn_on_for_restart; then
@@ -142,12 +160,7 @@ keep_containers() {
 
 # settle: after the restart, waits for the containers, and gives daemon.json back.
 settle() {
-	_ids=$(cat "$R/running" 2>/dev/null)
-	_waited=0
-	while _lost=$(lost "$_ids") && [ -n "$_lost" ] && [ $_waited -lt 60 ]; do
-		command sleep 1
-		_waited=$((_waited + 1))
-	done
+	if await_containers "$(cat "$R/running" "$R/names" 2>/dev/null)"; then _lost=; fi
 	put_back && delete_tree "$R" || return
 	[ -z "$_lost" ] || echo "these containers do not run any more, or are not healthy: $_lost"
 	[ -z "$_lost" ]

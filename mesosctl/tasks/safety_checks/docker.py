@@ -115,6 +115,10 @@ def _refuse_competing_flags(host: str, engine: DockerFacts, change: daemon_chang
 def _refuse_harmful_change(host: str, engine: DockerFacts, change: daemon_change.DaemonChange) -> Iterator[Problem]:
     drain = f"run `mesosctl drain {host}`, and stop the host's other containers"
     resume = f"Then run `mesosctl bootstrap --limit {host}` and `mesosctl undrain {host}`"
+    if engine.dependent_units:
+        units = " ".join(engine.dependent_units)
+        drain += f" and the units that depend on Docker ({units})"
+        resume += ". Start those units only after that, because they would start Docker with its old settings"
     fix = f"{drain}. {resume}"
 
     if engine.has_data and (keys := change.list_keys(Needs.NO_DATA)):
@@ -139,10 +143,8 @@ def _advise_on_data(engine: DockerFacts, change: daemon_change.DaemonChange) -> 
     target = change.new.settings.get(DATA_ROOT, key.default)
     advice = (
         f"To keep the data, stop docker.socket and docker.service, and move the content of {source} to {target}. "
-        "Containers with named volumes remember the old path, so create them again afterwards"
+        "Containers with named volumes remember the old path, so you will have to create them again"
     )
-    if engine.dependent_units:
-        advice += f". You will also have to start the units that stop with Docker: {', '.join(engine.dependent_units)}"
     if images := image_store.describe_images_elsewhere(engine, change.new.settings):
         advice += f". Note that {images}"
     return advice

@@ -47,6 +47,7 @@ def test_units_are_named_only_for_a_restart(declared, is_named):
         ("29.1.3", "debug: true", {}, False, True),
         ("29.1.3", "live-restore: true", {}, True, False),
         ("29.1.3", "log-level: warn", {}, True, True),
+        ("29.1.3", "log-level: warn", {"info": {"ContainersRunning": 0}}, True, False),
         ("29.1.3", "log-level: warn", LIVE | UNIT, True, False),
     ],
 )
