@@ -93,7 +93,7 @@ keeps_units_running() {
 	if ! start_dependents "$service"; then
 		printf '%s\n' "These units do not run with Docker's new settings:$down_units"
 		return 1
-	elif ! await_containers "$(cat "$R/names" 2>/dev/null)"; then
+	elif ! await_containers "$(cat "$R/running" 2>/dev/null)"; then
 		echo "These containers do not run with Docker's new settings: $_lost"
 		return 1
 	fi

@@ -4,7 +4,6 @@
 #
 # R exists from before the restart until the engine is as it was: `by` names the program, `running` the containers that
 # must outlive the restart, `sum` is the checksum of daemon.json meanwhile, `before` what it held (absent: no such file).
-# `names` has the site's containers, which a unit may create again under the same name.
 # `was_on` exists if the daemon had live-restore although daemon.json lacked it.
 R=$S/docker-restart
 PENDING=$S/docker-settings.pending
@@ -101,19 +100,23 @@ put_back() {
 	rm -f "$R/sum" "$R/before" "$R/was_on"
 }
 
-# states IDS: id, name, whether it runs, exit code and health of each container that still exists.
+# states NAMES: id, name, whether it runs, exit code and health of each container that still exists.
 states() {
 	# shellcheck disable=SC2016,SC2086
-	[ -z "$1" ] || "$docker" inspect --type container --format '{{.Id}} {{.Name}} {{and .State.Running (not .State.Restarting)}} {{.State.ExitCode}} {{with .State.Health}}{{.Status}}{{end}}' $1 2>/dev/null
+	[ -z "$1" ] || "$docker" inspect --type container --format '{{.Id}} {{.Name}} {{and .State.Running (not .State.Restarting)}} {{.State.ExitCode}} {{with index .State "Health"}}{{.Status}}{{end}}' $1 2>/dev/null
 }
 
-# fine: of the lines of `states`, the ids of containers that run and are not known to be ill.
-fine() { sed -n 's/^\([^ ]*\) [^ ]* true [0-9]* \(healthy\|none\)\{0,1\}$/\1/p'; }
+# list_steady_containers: the names of the site's working containers. A unit may create one again under the same name. One
+# that has only just started may be crashing already, and tasks are judged through their apps.
+list_steady_containers() {
+	"$docker" ps --format '{{.Names}} {{.Status}}' |
+		sed -En '/^mesos-[0-9a-f]{8}-| Up (Less|[1-4] second)|[(](unhealthy|health:)/d; s/ Up .*//p'
+}
 
-# lost IDS: the names of those containers that ended with an error or are not healthy (yet).
-lost() { states "$1" | sed '/ true [0-9]* \(healthy\|none\)\{0,1\}$/d; / false 0 /d; s/^[^ ]* \/\([^ ]*\) .*/\1/' | sort -u | tr '\n' ' '; }
+# lost NAMES: the names of those containers that ended with an error or are not healthy (yet).
+lost() { states "$1" | sed '/ true [0-9]* \(healthy\|none\)\{0,1\}$/d; / false 0 /d; /^$/d; s/^[^ ]* \/\([^ ]*\) .*/\1/' | tr '\n' ' '; }
 
-# await_containers IDS: waits up to a minute until none of them is lost, and sets _lost. One that was lost must then stay
+# await_containers NAMES: waits up to a minute until none of them is lost, and sets _lost. One that was lost must then stay
 # up, because a restart policy makes a crashing container run for moments.
 await_containers() {
 	_needed=1
@@ -143,9 +146,7 @@ turn_on_for_restart() {
 # keep_containers: before the restart, notes what runs, and makes the daemon leave it alone.
 keep_containers() {
 	mkdir -p "$R" && put_back || return
-	states "$("$docker" ps --quiet --no-trunc)" | fine >"$R/running"
-	# One that has only just started may be crashing already.
-	"$docker" ps --format '{{.Names}} {{.Status}}' | sed -En '/^mesos-|Up (Less|[1-4] second)|unhealthy|starting/d; s/ Up .*//p' >"$R/names"
+	list_steady_containers >"$R/running"
 	if ! survives_restart; then
 		find_config || { delete_tree "$R"; return 1; }
 		if ! turn_on_for_restart; then
@@ -160,7 +161,7 @@ keep_containers() {
 
 # settle: after the restart, waits for the containers, and gives daemon.json back.
 settle() {
-	if await_containers "$(cat "$R/running" "$R/names" 2>/dev/null)"; then _lost=; fi
+	if await_containers "$(cat "$R/running" 2>/dev/null)"; then _lost=; fi
 	put_back && delete_tree "$R" || return
 	[ -z "$_lost" ] || echo "these containers do not run any more, or are not healthy: $_lost"
 	[ -z "$_lost" ]

@@ -40,10 +40,5 @@ release_tasks() {
 		# a reset has removed it meanwhile
 		[ -z "$loaded" ] || control "$manager" start "$agent" || return
 	fi
-	# settle must not wait for the containers that were meant to stop
-	if [ -s "$R/running" ]; then
-		states "$(cat "$R/running")" | grep -vwF -f "$T/containers" | cut -d ' ' -f 1 >"$T/kept"
-		mv "$T/kept" "$R/running" || return
-	fi
 	delete_tree "$T"
 }

@@ -33,7 +33,7 @@ DOCKER = """#!/bin/sh
 case "$1 $*" in
 version*) [ ! -e hung ] ;;
 info*) cat live ;;
-ps*) echo aaa; echo bbb ;;
+ps*) printf '%s\\n' 'a Up 14 seconds' 'b Up 2 days (healthy)' 'ill Up 1 hour (unhealthy)' 'crashing Up 1 second' ;;
 inspect*) cat containers ;;
 esac
 """
@@ -225,8 +225,8 @@ def test_docker_does_not_restart_if_it_refuses_live_restore(host: Host) -> None:
 def test_the_next_host_waits_for_the_containers_of_this_one(host: Host) -> None:
     host.containers("aaa /a true 0 ", "bbb /b true 0 healthy", "ccc /ill true 0 unhealthy")
     assert host.run("keep_containers").returncode == 0
-    assert (host.folder / "state/docker-restart/running").read_text().split() == ["aaa", "bbb"]
-    host.containers("aaa /a false 137 ", "bbb /b true 0 starting", "ddd /done false 0 ")
+    assert (host.folder / "state/docker-restart/running").read_text().split() == ["a", "b"]
+    host.containers("aaa /a false 137 ", "bbb /b true 0 starting", "ddd /done false 0 ", "")
     done = host.run("settle")
     assert (done.returncode, done.stdout) == (1, "these containers do not run any more, or are not healthy: a b \n")
 
