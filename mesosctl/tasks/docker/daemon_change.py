@@ -137,7 +137,7 @@ def _compute_state(cluster: Cluster, host: Host, facts: Facts, old: DaemonState)
 
     store = image_store.choose_store(facts.docker_engine, site_settings, declared)
     site_settings |= store
-    declared = image_store.keep_store(declared, site_settings, old.settings | store)
+    declared = image_store.keep_store(facts.docker_engine, declared, site_settings, old.settings | store)
 
     derived = replace(old, settings=site_settings | _choose_bridge_settings(cluster, host, facts))
     derived = _set_mirrors(derived, cluster.docker.mirrors)

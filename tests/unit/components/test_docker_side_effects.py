@@ -18,6 +18,11 @@ UNIT = {"dependent_units": ("shop.service",)}
 LIVE = {"settings": '{"live-restore": true}', "live_restore": True}
 NEW = {"path": "", "running": False, "version": ""}
 CONTAINERD = {"info": {"DriverStatus": [["driver-type", "io.containerd.snapshotter.v1"]]}, "version": "29.5.0"}
+AFTER_0_9 = {
+    "settings": '{"features": {"cdi": true}}',
+    "own_settings": {"features": {"before": CLASSIC_STORE, "after": {"cdi": True}}},
+    "info": {"Driver": "overlay2"},
+}
 
 
 def plan(declared, more="", **engine_facts):
@@ -71,6 +76,7 @@ def test_daemon_json_precedes_every_package_of_a_new_host():
         ("features: {cdi: true}", NEW, CLASSIC_STORE | {"cdi": True}),
         ("features: {cdi: true}", {"settings": json.dumps({"features": CLASSIC_STORE})}, CLASSIC_STORE | {"cdi": True}),
         ("features: {containerd-snapshotter: true}", NEW, {"containerd-snapshotter": True}),
+        ("features: {cdi: true}", AFTER_0_9, CLASSIC_STORE | {"cdi": True}),
         ("storage-driver: overlayfs", NEW, None),
         ("", NEW | {"has_started": True}, None),
         ("", CONTAINERD, None),
