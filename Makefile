@@ -103,7 +103,7 @@ test-slow: export MESOSCTL_TESTS_ALL_CASES = 1
 test-slow: export MESOSCTL_TESTS_NEWEST_PYTHON = $(abspath $(VENV))/python-latest/bin/python
 test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/helpers/tiers/slow_parts.py for some of it
 	sh tests/helpers/tiers/install-system-packages.sh $(FOR_HOSTS) btrfs-progs createrepo-c dnf docker-registry golang-go gpg \
-		krb5-admin-server krb5-kdc krb5-user musl-tools rpm user-mode-linux xfsprogs
+		krb5-admin-server krb5-kdc krb5-user libnss3-tools musl-tools rpm user-mode-linux xfsprogs
 	$(BIN)/python -m tests.helpers.tiers.install_python $(VENV)/python-latest
 	PYTHONHASHSEED=0 $(BIN)/python -m tests.helpers.tiers.slow_run $(if $(AGAIN),--again) $(if $(COMPLETE),--complete) $(PART)
 

@@ -84,7 +84,7 @@ def _build_security_advice(cluster: DeclaredCluster) -> dict[str, str]:
 def find_login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
     """Return the credentials for Marathon, a master or an agent, or None if there are none to send.
 
-    Masters and agents get the first of the Mesos credentials in the inventory.
+    Masters and agents get the first of the inventory's Mesos credentials that is not meant for agents or Marathon.
     """
     if role is Role.MARATHON:
         user, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
@@ -96,8 +96,10 @@ def find_login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | 
         return None
     if not authentication or not authentication.credentials:
         return None
-    principal, secret = next(iter(authentication.credentials.items()))
-    return Login(principal, secret.reveal())
+    services = (authentication.agents, authentication.marathon)
+    operators = [name for name in authentication.credentials if name not in services]
+    principal = next(iter(operators or authentication.credentials))
+    return Login(principal, authentication.credentials[principal].reveal())
 
 
 def list_possible_logins(cluster: DeclaredCluster, url: str) -> tuple[Login | None, ...]:

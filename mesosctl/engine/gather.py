@@ -38,6 +38,7 @@ from mesosctl.facts import (
     root_login,
     runtime,
     ssh,
+    tls,
     zookeeper,
 )
 from mesosctl.facts.answer import PrintedValues
@@ -69,6 +70,7 @@ TOPICS = {
     "ssh": ssh,
     "zookeeper": zookeeper,
     "mesos": mesos,
+    "tls": tls,
     "disks": disks,
     "proxy": proxy,
     "proxy_overrides": proxy_overrides,
@@ -270,6 +272,7 @@ class FactsReader(PrintedValues):
             # Clusterd is a fork of Apache Mesos.
             clusterd=bool(self.first("clusterd")),
             accounts=accounts.read(self),
+            tls=tls.read(self),
             listeners=tuple(parse_listener(value) for value in self.all("listener"))
             + tuple(_parse_proc_socket(value) for value in self.all("socket")),
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},

@@ -24,6 +24,7 @@ from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.runtime import InstalledRuntime
 from mesosctl.facts.ssh import SshFacts
+from mesosctl.facts.tls import TlsFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model.user_account import USUAL_ROOT, UserAccount
 from mesosctl.support.expiry import Expiry
@@ -222,6 +223,7 @@ class Facts:
     mesos: MesosFacts = field(default_factory=MesosFacts)
     identity: IdentityFacts = field(default_factory=IdentityFacts)
     """Which cluster the host belongs to."""
+    tls: TlsFacts = field(default_factory=TlsFacts)
     record: RecordFacts = field(default_factory=RecordFacts)
     """The host's copies of the cluster's member list, passwords and certificates."""
 

@@ -42,6 +42,7 @@ MARATHON_FLAGS = (
     "mesos_role",
     "logins",
     "secret_keys",
+    "ssl_keystore_path",
     "task_user",
     "group_users",
     "mesos_user",

@@ -229,8 +229,9 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
             ("mesos", "tls"),
             "`secure: true` creates its own certificates",
             involved=(("secure",),),
-            expected="no mesos.tls; or `secure: false`, which also turns off the generated passwords, and your own "
-            "credentials (see `mesosctl explain docs/security.md#move-a-secured-cluster-to-your-own-certificates`)",
+            expected="no mesos.tls, and browser_certificate if browsers need your certificate; or `secure: false`, "
+            "which also turns off the generated passwords, and your own credentials (see `mesosctl explain "
+            "docs/reference/servers.md#move-a-secured-cluster-to-your-own-certificates`)",
         )
         return cluster
 

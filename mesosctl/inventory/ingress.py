@@ -7,7 +7,7 @@ with the path of the key at fault, so that the message can show the key's line.
 from __future__ import annotations
 
 from mesosctl.errors import Severity
-from mesosctl.inventory.server_certificates import find_chain_flaw, find_missing_issuer
+from mesosctl.inventory.server_certificates import check_certificate_file
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
@@ -20,7 +20,8 @@ def check_ingress_settings(cluster: DeclaredCluster, reader: SettingsReader) -> 
     settings = cluster.settings(Ingress)
     _check_prerequisites(cluster, settings, reader)
     _check_acme(settings, len(cluster.with_role(Role.INGRESS)), reader)
-    _check_certificates(settings, reader)
+    for index, file in enumerate(settings.certificates):
+        check_certificate_file(file, ("ingress", "certificates", str(index)), reader)
     _check_trusted_proxies(settings, reader)
 
 
@@ -53,23 +54,6 @@ def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> N
             f"{_DUPLICATES_A_WEEK} a week for a name, so some hosts will wait for days"
         )
         reader.report_at_path(("ingress", "acme"), message, severity=Severity.WARNING)
-
-
-def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
-    """Report the operator's own certificate files if they are unusable, and warn if a file lacks the issuer's
-    certificate.
-    """
-    for index, secret in enumerate(settings.certificates):
-        # The file has the private key, so it counts as a secret. A command that needs no secrets has not loaded the
-        # file, and cannot check it.
-        if not reader.require_secrets or secret.value is None:
-            continue
-        path = ("ingress", "certificates", str(index))
-        if flaw := find_chain_flaw(secret.value):
-            reader.report_at_path(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
-        elif flaw := find_missing_issuer(secret.value):
-            message = f"{secret.reference} {flaw.description}"
-            reader.report_at_path(path, message, severity=Severity.WARNING, expected=flaw.expected)
 
 
 def _check_trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:

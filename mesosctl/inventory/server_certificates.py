@@ -1,4 +1,4 @@
-"""Checks an operator's certificate file for the ingress, so that a mistake is reported before HAProxy fails to load it.
+"""Checks an operator's certificate file for the ingress or for Marathon, before a server fails to load it.
 
 The file is PEM, with the certificate, its chain and its private key. The limits for key sizes and signatures follow
 OpenSSL's security level 2, which is the default on the supported systems.
@@ -8,6 +8,10 @@ from __future__ import annotations
 
 import re
 from typing import TYPE_CHECKING, NamedTuple
+
+from mesosctl.errors import Severity
+from mesosctl.model import Secret
+from mesosctl.settings.reader import SettingsReader
 
 if TYPE_CHECKING:
     from cryptography.x509 import Certificate
@@ -29,13 +33,28 @@ _EXPECTED_LAYOUT = "PEM: the certificate, its chain, and its key without a passp
 _BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
 """Matches a PEM block that begins in the middle of a line.
 
-HAProxy uses OpenSSL, which does not find such a block. The package `cryptography` does find it, so parsing alone would
-not reveal the mistake.
+OpenSSL does not find such a block. The package `cryptography` does find it, so parsing alone would not
+reveal the mistake.
 """
 
 
+def check_certificate_file(file: Secret, path: tuple[str, ...], reader: SettingsReader) -> bool:
+    """Report an unusable file, or warn if it lacks its issuer. Return whether the file is known to be usable."""
+    # The file has the private key, so it counts as a secret. A command that needs no secrets has not loaded the file,
+    # and cannot check it.
+    if not reader.require_secrets or file.value is None:
+        return False
+    if flaw := find_chain_flaw(file.value):
+        reader.report_at_path(path, f"{file.reference} {flaw.description}", expected=flaw.expected)
+        return False
+    if flaw := find_missing_issuer(file.value):
+        message = f"{file.reference} {flaw.description}"
+        reader.report_at_path(path, message, severity=Severity.WARNING, expected=flaw.expected)
+    return True
+
+
 def find_chain_flaw(pem: str) -> ChainFlaw | None:
-    """Return the first reason why HAProxy would not load this PEM file, or None if it would.
+    """Return the first reason why OpenSSL would not load this PEM file, or None if it would.
 
     The key must have no passphrase, and must belong to the first certificate. No certificate may have a weak key or a
     weak signature.
@@ -76,7 +95,7 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
 def find_missing_issuer(pem: str) -> ChainFlaw | None:
     """Return a flaw if the file lacks the issuer of its first certificate. The file must have passed `find_chain_flaw`.
 
-    This flaw only deserves a warning. HAProxy does load such a file, and clients accept the certificate if they trust
+    This flaw only deserves a warning. OpenSSL does load such a file, and clients accept the certificate if they trust
     the issuer as a root. This function cannot know which roots the clients trust.
     """
     from cryptography import x509
@@ -95,7 +114,7 @@ def _check_layout(pem: str) -> ChainFlaw | None:
     """Return a flaw if a PEM block is misplaced, or if the certificate or the key is missing."""
     if misplaced := _BEGIN_WITHIN_LINE.search(pem):
         line = pem.count("\n", 0, misplaced.start()) + 1
-        description = f"has -----BEGIN in the middle of line {line}, where HAProxy does not find it"
+        description = f"has -----BEGIN in the middle of line {line}, where OpenSSL does not find it"
         return ChainFlaw(description, "a line break before each -----BEGIN")
     if "CERTIFICATE-----" not in pem:
         return ChainFlaw("has no certificate", _EXPECTED_LAYOUT)
@@ -113,7 +132,7 @@ def _check_key_size(certificate: Certificate) -> ChainFlaw | None:
     bits = getattr(key, "key_size", minimum_bits)
     if bits >= minimum_bits:
         return None
-    description = f"has a key of {bits} bits ({certificate.subject.rfc4514_string()}), which HAProxy refuses"
+    description = f"has a key of {bits} bits ({certificate.subject.rfc4514_string()}), which OpenSSL refuses"
     return ChainFlaw(description, f"a new certificate with a key of at least {minimum_bits} bits")
 
 
@@ -124,6 +143,6 @@ def _check_signature(certificate: Certificate) -> ChainFlaw | None:
     if is_root or digest is None or digest.name not in _WEAK_DIGESTS:
         return None
     description = (
-        f"is signed with {digest.name.upper()} ({certificate.subject.rfc4514_string()}), which HAProxy refuses"
+        f"is signed with {digest.name.upper()} ({certificate.subject.rfc4514_string()}), which OpenSSL refuses"
     )
     return ChainFlaw(description, "a chain that is signed with SHA-256 or better")

@@ -47,7 +47,7 @@ from mesosctl.settings import formats as form
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import DURATION
 from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, one_of
-from mesosctl.settings.references import LITERAL, MARATHON_SECRETS
+from mesosctl.settings.references import LITERAL, MARATHON_SECRETS, PemSecretKind
 from mesosctl.settings.section import Overrides, Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
@@ -175,6 +175,12 @@ class DeclaredCluster:
         "Further host names under which browsers open the web UIs, such as that of a reverse proxy. Add the port "
         "unless it is 80 or 443.",
         example='[marathon.example.com, "tools.example.com:8443"]',
+    )
+    browser_certificate: Secret | None = setting(
+        None,
+        PemSecretKind(),
+        "Your certificate for Marathon under the names of `browser_hosts`: PEM with the chain and its key.",
+        example="file:cluster.pem",
     )
     volume_retention: str | None = setting(
         None,
@@ -317,9 +323,15 @@ class DeclaredCluster:
     def has_host(self, name: str) -> bool:
         return name in self._index_hosts_by_name()
 
+    @property
+    def own_keystore(self) -> str:
+        """The path of the keystore that the operator has put on Marathon's hosts, or "" if there is none."""
+        path = self.marathon.flags.get("ssl_keystore_path", "")
+        return "" if self.secure and path == self.marathon.keystore else path
+
     def list_secrets(self) -> list[Secret]:
         """Return every secret of the cluster, so that its value can be masked in output."""
-        secrets = [self.proxy.password, self.keys.node_private]
+        secrets = [self.proxy.password, self.keys.node_private, self.browser_certificate]
         if self.zookeeper.credentials:
             secrets.append(self.zookeeper.credentials.password)
         secrets += [login.password for login in self.zookeeper.other_logins]

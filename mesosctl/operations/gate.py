@@ -87,6 +87,7 @@ def check_run(
     # Adding or removing ZooKeeper servers is safer if the run can handle one server at a time. The checks take into
     # account whether this run can do so.
     can_change_members = hooks.can_change_zookeeper_members(run, steps)
+    installs_software = any("mesos_package" in step.stage.components for step in steps)
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), can_change_members, *server_facts.values())
     if earlier and earlier.was_computed_from(inputs):
@@ -102,6 +103,7 @@ def check_run(
             hosts=run.hosts,
             facts=facts,
             servers=server_facts,
+            installs_software=installs_software,
             changes_members=can_change_members,
         )
         problems = safety_checks.run_checks(checks, checked_run)

@@ -20,7 +20,7 @@ from the inventory, so running the same command again continues the work.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import Generic
@@ -30,6 +30,7 @@ from mesosctl.engine.drift_check import ServiceChanges
 from mesosctl.engine.lock import ClusterLock
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.facts import Facts
 from mesosctl.inventory import edition_choice, naming
 from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
@@ -44,6 +45,7 @@ from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.regressions import baseline
 from mesosctl.operations.stage_guard import LazyGuard, RunStopped, StageGuard
 from mesosctl.operations.survey import Survey
+from mesosctl.operations.tls_warnings import list_tls_warnings
 from mesosctl.problems.accepted import Accepted
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
@@ -468,7 +470,7 @@ def _verify_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, depend
     report, edited_cluster = outcome.report, context.change_log.edited_cluster
     has_succeeded = not (report and report.failed)
     if has_succeeded:
-        _record_new_certificate_expiries(plan)
+        _record_new_certificate_expiries(plan, context.facts)
 
     try:
         if report and context.lazy_guard and context.lazy_guard.guard:
@@ -529,7 +531,7 @@ def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:
     """Warn of each refusal that `--accept` has overridden, and of everything that apps will lose. Each warning is
     printed once.
     """
-    losses = [*map(str, context.accepted.problems), *dependents.losses]
+    losses = [*map(str, context.accepted.problems), *dependents.losses, *list_tls_warnings(context, dependents.impact)]
     for loss in dict.fromkeys(losses):
         context.events.warn(f"warning: {loss}")
 
@@ -544,7 +546,7 @@ def _warn_of_unmatched_ids(context: ClusterReader) -> None:
         context.events.warn(f"warning: --accept {id} matched no refusal, and had no effect")
 
 
-def _record_new_certificate_expiries(plan: Plan) -> None:
+def _record_new_certificate_expiries(plan: Plan, facts: Mapping[str, Facts]) -> None:
     """Record the expiry dates of the certificates that the plan has installed.
 
     At its end, the command warns of certificates that expire soon. Without this update, it would warn of the old
@@ -558,5 +560,5 @@ def _record_new_certificate_expiries(plan: Plan) -> None:
             # Clear the entry under the address, because that entry describes the old certificate.
             certificate_ends.record_expiries(host.address, ())
             certificate_ends.record_expiries(
-                host.name, certificate_expiry.list_declared_expiries(change.context.cluster, host)
+                host.name, certificate_expiry.list_declared_expiries(change.context.cluster, host, facts.get(host.name))
             )

@@ -112,6 +112,16 @@ def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate |
     )
 
 
+def read_chain(pem: str) -> list[x509.Certificate]:
+    """Return the certificates in a PEM text, or none if it cannot be read."""
+    from cryptography import x509
+
+    try:
+        return x509.load_pem_x509_certificates(pem.encode())
+    except ValueError:
+        return []
+
+
 def read_dns_names(chain: str) -> list[str]:
     """Return the DNS names of the first certificate in a PEM text, or none if it cannot be read."""
     from cryptography import x509

@@ -54,6 +54,7 @@ OWNED_AGENT = {
     "work_dir": "mesos.agent.work_dir",
 }
 OWNED_MARATHON = {
+    "browser_certificate": "browser_certificate",
     "http_port": "marathon.port",
     "limits": "marathon.limits",
     "master": "the role master",

@@ -13,12 +13,14 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list, plural, printable
 
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
+BROWSER, KEYSTORE = "browser", "keystore"
+"""The kinds of `browser_certificate`, and of the certificate in a keystore that the operator has given Marathon."""
 INGRESS_FIX = "renew its file if it is in ingress.certificates, then mesosctl bootstrap"
 
 WARNING_PERIOD = timedelta(days=90)
 """How long before its expiry a certificate is reported."""
 INGRESS_WARNING_PERIOD = timedelta(days=21)
-"""How long before its expiry a certificate of the ingress is reported.
+"""How long before its expiry a certificate of the ingress, or `browser_certificate`, is reported.
 
 This is shorter than `WARNING_PERIOD`, because certificates from public CAs are often valid for only 90 days.
 """
@@ -31,7 +33,7 @@ class Expiry:
     """The kind of one certificate, and when it expires."""
 
     kind: str
-    """`host`, `authority` or `ingress`."""
+    """`host`, `authority`, `ingress`, `browser` or `keystore`."""
     until: int
     """In seconds since the epoch."""
     name: str = ""
@@ -66,6 +68,8 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
         (AUTHORITY, "the certificate authority", WARNING_PERIOD),
         (HOST, "the certificate", WARNING_PERIOD),
         (INGRESS, "a certificate of the ingress", INGRESS_WARNING_PERIOD),
+        (BROWSER, "the certificate for browsers", INGRESS_WARNING_PERIOD),
+        (KEYSTORE, "the certificate of Marathon's keystore", WARNING_PERIOD),
     ):
         earliest: dict[str, Expiry] = {}
         for host, expiries in expiries_by_host.items():

@@ -84,6 +84,7 @@ def _find_missing_references(cluster: Cluster) -> list[str]:
         *(login.password for login in cluster.docker.logins.values()),
         *cluster.settings(Monitoring).secrets,
         *cluster.settings(Ingress).certificates,
+        *filter(None, [cluster.browser_certificate]),
     ]
     return sorted({secret.reference for secret in copied_secrets if secret.value is None})
 

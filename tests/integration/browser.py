@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from playwright.sync_api import Browser, ConsoleMessage, Page, expect, sync_playwright
 
@@ -12,13 +13,14 @@ WAIT_MS = 60_000
 
 
 @contextmanager
-def chromium(*arguments: str) -> Iterator[Browser]:
+def chromium(*arguments: str, home: Path | None = None) -> Iterator[Browser]:
+    """Start a browser. It trusts the CAs in `.pki/nssdb` of its `home`."""
     path = shutil.which("chromium")
     assert path, "install Debian's chromium"
     expect.set_options(timeout=WAIT_MS)
     with sync_playwright() as playwright:
         args = ["--no-sandbox", "--disable-dev-shm-usage", *arguments]
-        browser = playwright.chromium.launch(executable_path=path, args=args)
+        browser = playwright.chromium.launch(executable_path=path, args=args, env={"HOME": str(home)} if home else None)
         try:
             yield browser
         finally:

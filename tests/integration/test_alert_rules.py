@@ -274,6 +274,20 @@ def test_certificate_of_the_ingress_fires_once_for_all_hosts(
     rules.check(series, "IngressCertificateExpiring", {"1m": firing if severity == "critical" else []})
 
 
+def test_the_certificate_for_browsers_is_reported_later_than_a_hosts(rules: Rules) -> None:
+    expiry = 'mesosctl_certificate_expiry_timestamp_seconds{{host="{}",kind="{}"}}'
+    certificates = [("m1", "host", 60), ("m2", "browser", 20), ("m1", "browser", 60)]
+    series = {expiry.format(host, kind): f"{days * 86400 + 60}x3" for host, kind, days in certificates}
+    firing = [
+        (
+            {"host": host, "kind": kind, "severity": "warning"},
+            f"The {kind} certificate on {host} expires in {days} days",
+        )
+        for host, kind, days in certificates[:2]
+    ]
+    rules.check(series, "CertificateExpiresSoon", {"1m": firing})
+
+
 def disk(**values: str) -> dict[str, str]:
     values = {"size_bytes": "10000x99", "readonly": "0x99"} | values
     return {f'node_filesystem_{name}{{host="m1",mountpoint="/srv"}}': samples for name, samples in values.items()}

@@ -36,6 +36,7 @@ from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import fetch_current_users
 from mesosctl.support.text import host_list
+from mesosctl.tasks.marathon import browser_certificate
 from mesosctl.transport.http.route import Routes, Way
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
@@ -257,6 +258,8 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
         echo("mesosctl app list")
 
     echo(f"\nThe same user and password open the web UIs: {' and '.join(marathons[:1] + masters[:1])}")
+    if urls := browser_certificate.list_urls(cluster):
+        echo(f"Browsers and CI jobs that trust your own CA can use {urls[0]} instead, without {ca_file}.", wrap=True)
 
     # If this machine reaches Marathon only through SSH, the URLs above may not work for the new user either.
     routes = Routes(cluster)

@@ -47,6 +47,7 @@ from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.operations.apps.plans import AppsPlan
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
+from mesosctl.operations.backup.generations import describe_newer_volumes
 from mesosctl.operations.backup.instances import find_omitted_volumes
 from mesosctl.operations.backup.partial import describe_gaps
 from mesosctl.operations.backup.saving import BackupWritten
@@ -302,6 +303,9 @@ def restore(
                 fix=f"import it with: mesosctl state import {file}",
             )
         session, data = Session(inventory, options), archive.data
+
+    for note in describe_newer_volumes(file, archive, file_passphrase, apps):
+        echo(f"note: {note}", err=True, escape=True)
 
     saved_volumes = None
     if archive.volumes:

@@ -13,6 +13,7 @@ from mesosctl.inventory import find
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
+from mesosctl.tasks.marathon import browser_certificate
 from mesosctl.tasks.marathon.component import MarathonHealth
 
 COMMAND_PREFIX = "    mesosctl "
@@ -67,6 +68,8 @@ def format_login_hints(cluster: Cluster) -> Iterator[str]:
     if cluster.secure and state.password.exists():
         yield f"Log in to the web UIs and APIs as {OPERATOR}, with the password in {state.password}"
         yield f"To make a browser trust the web UIs, import the CA certificate {state.authorities}"
+        if urls := browser_certificate.list_urls(cluster):
+            yield f"Browsers that trust your own CA need no import for Marathon at {urls[0]}"
 
 
 def _group_by_host(tunnels: Sequence[WebUiTunnel]) -> list[list[WebUiTunnel]]:

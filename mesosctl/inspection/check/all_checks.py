@@ -39,6 +39,7 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import join_with_or
 from mesosctl.tasks.components import find_open_ports
 from mesosctl.tasks.monitoring import certificate_expiry
+from mesosctl.tasks.safety_checks import own_certificates
 
 
 def run_all_checks(
@@ -195,6 +196,8 @@ def _run_host_fault_checks(view: HostView) -> Iterator[Problem]:
 def _check_certificates(view: HostView) -> Iterator[Problem]:
     """Yield a warning or error if the host's certificates expire soon or have expired, and otherwise an OK result."""
     notices = certificate_expiry.report_expiring_certificates(view.cluster, {view.host.name: view.facts.certificates})
+    if all(notice.severity is not Severity.ERROR for notice in notices):
+        notices += own_certificates.find_warnings(view.cluster, {view.host.name: view.facts})
     for notice in notices:
         yield replace(notice, id="certificates")
     if not view.facts.certificates:

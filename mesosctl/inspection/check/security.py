@@ -24,6 +24,7 @@ from mesosctl.tasks.mesos import logins
 
 _LIST_WIDTH = 60
 """The most characters that a list of names takes in a message."""
+_OPEN_MONITORING = "Prometheus and the node exporters need neither TLS nor a password"
 _FILE_OWNERS_NOTE = (
     "Persistent volumes follow their app's account; `mesosctl plan` lists the apps that write to a hostPath"
 )
@@ -40,10 +41,12 @@ _exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNIN
 def check_security(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield the warnings of the three checks, and an OK result for each check that has no warnings.
 
-    Nothing is yielded for a cluster that is not secured. In such a cluster, everybody can become root on the agents
-    anyway.
+    A cluster that is not secured gets only a warning about its monitoring, which no password of the inventory protects.
     """
     if not cluster.secure:
+        if cluster.with_role(Role.MONITORING):
+            fix = "let only trusted machines connect to them (firewall); only `secure: true` gives them a password"
+            yield _hardening_gap(_OPEN_MONITORING, fix)
         return
 
     for check, gaps, ok_message in (
@@ -92,9 +95,7 @@ def _check_hardening_keys(cluster: Cluster) -> Iterator[Problem]:
     if cluster.can(Capability.TASK_SEPARATION):
         yield from _check_task_separation(cluster.hardening)
     if cluster.with_role(Role.MONITORING) and not cluster.hardening.protect_monitoring:
-        yield _hardening_gap(
-            "Prometheus and the node exporters need neither TLS nor a password", _advise_opt_in("protect_monitoring")
-        )
+        yield _hardening_gap(_OPEN_MONITORING, _advise_opt_in("protect_monitoring"))
     yield from _check_node_key(cluster)
 
 

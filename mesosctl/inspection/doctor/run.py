@@ -51,7 +51,7 @@ from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.background import run_in_background
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos.agent import find_memory_warnings
-from mesosctl.tasks.safety_checks import authority, identity, state_folder
+from mesosctl.tasks.safety_checks import authority, identity, own_certificates, state_folder
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,6 +183,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
     # A restart of Docker explains only the apps that it has stopped, so it must not hide the stuck apps above.
     causes += docker_restarts.find_causes(run.facts, status.troubled_apps)
+    # Neither must a certificate that only browsers see.
+    causes += work_causes.find_expiring_marathon_certificates(cluster, status)
 
     # Report apps that are kept stopped for a restore of their volumes, blocked jobs, and other clusters that use this
     # cluster's secrets.
@@ -195,6 +197,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += lost_volume_warnings.result()
     warnings += overdue_backup.find_warnings(run)
+    if all(cause.id != "certificate" for cause in causes):
+        warnings += own_certificates.find_warnings(cluster, run.facts)
     warnings += find_memory_warnings(status.hosts)
     warnings += proxy_causes.find_warnings(run.facts)
     warnings += silent_faults.find_warnings(cluster, run.facts)

@@ -23,13 +23,14 @@ from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
-from mesosctl.support.expiry import AUTHORITY
+from mesosctl.support.expiry import AUTHORITY, BROWSER, KEYSTORE
 from mesosctl.support.text import MAX_LISTED_NAMES, list_some, printable
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, suggest_starting_docker
 from mesosctl.tasks.mesos.master import MastersHealth, MasterState
+from mesosctl.tasks.monitoring.certificate_expiry import report_expiring_certificates
 from mesosctl.tasks.ports import list_outgoing_connections
 
 JOB_BLOCKED = "job-blocked"
@@ -297,6 +298,14 @@ def find_expiring_ca(cluster: Cluster, status: ClusterStatus) -> Iterator[Proble
             yield replace(notice, title="expired certificate authority")
         elif notice.id == "authority" and AUTHORITY in status.expiring_certificate_kinds:
             yield replace(notice, title=EXPIRES_SOON_TITLE)
+
+
+def find_expiring_marathon_certificates(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
+    """Yield a cause if `browser_certificate` or the certificate of Marathon's keystore has expired, or is about to."""
+    kinds = status.expiring_certificate_kinds & {BROWSER, KEYSTORE}
+    expiries = {host.host: [expiry for expiry in host.certificates if expiry.kind in kinds] for host in status.hosts}
+    for notice in report_expiring_certificates(cluster, expiries):
+        yield replace(notice, title="expired certificate" if notice.severity is Severity.ERROR else EXPIRES_SOON_TITLE)
 
 
 def find_failed_acme_orders(status: ClusterStatus) -> Iterator[Problem]:

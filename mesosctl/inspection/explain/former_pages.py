@@ -53,6 +53,9 @@ FORMER_SECTIONS = {
     "monitoring.md#alerts": "reference/monitoring.md#alerts",
     "security.md#apache-mesos-and-clusterd": "reference/servers.md#apache-mesos-and-clusterd",
     "security.md#choose-my-own-admin-password": "reference/servers.md#choose-my-own-admin-password",
+    "security.md#move-a-secured-cluster-to-your-own-certificates": (
+        "reference/servers.md#move-a-secured-cluster-to-your-own-certificates"
+    ),
     "systems.md#get-docker-updates-on-release-8": "reference/earlier-releases.md#get-docker-updates-on-release-8",
 }
 """The moved sections that the messages of a release refer to."""

@@ -52,7 +52,7 @@ def _read_successor(successor: str, anchor: str) -> str:
     page = successor.partition("#")[0]
     headings = _iter_headings(read(page).splitlines())
     has_section = any(heading_anchor == anchor for _, _, heading_anchor in headings)
-    return read(f"{page}#{anchor}" if has_section else successor)
+    return read(f"{page}#{anchor}" if has_section or f"{page}#{anchor}" in FORMER_SECTIONS else successor)
 
 
 def _extract_section(text: str, anchor: str, page_name: str) -> str:

@@ -29,7 +29,7 @@ from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.shell_syntax import without_comments, without_indentation
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
-from mesosctl.support.expiry import CRITICAL_PERIOD
+from mesosctl.support.expiry import BROWSER, CRITICAL_PERIOD
 from mesosctl.support.frozen import frozen
 from mesosctl.support.polling import wait_until
 from mesosctl.support.refused_logins import is_refused_login
@@ -157,7 +157,7 @@ class ClusterStatus:
 
 
 def is_host_working(host: HostStatus) -> bool:
-    """Whether all services of a host work and could be restarted, and no certificate has expired.
+    """Whether all services of a host work and could be restarted, and no certificate that they need has expired.
 
     A service cannot be restarted if the Python interpreter that it needs has been replaced.
     """
@@ -166,7 +166,7 @@ def is_host_working(host: HostStatus) -> bool:
         and all(service.state == "active" and service.enabled for service in host.services)
         and all(standing.state.works for standing in host.standings.values())
         and all(problem.id != interpreter.PYTHON_REPLACED for problem in host.problems)
-        and all(certificate.until > time.time() for certificate in host.certificates)
+        and all(certificate.until > time.time() for certificate in host.certificates if certificate.kind != BROWSER)
     )
 
 

@@ -36,6 +36,10 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         from mesosctl.inventory import ingress
 
         ingress.check_ingress_settings(cluster, reader)
+    if cluster.browser_certificate:
+        from mesosctl.inventory.browser_certificate import check_browser_certificate
+
+        check_browser_certificate(cluster, cluster.browser_certificate, reader)
     if cluster.names.enabled and cluster.with_role(Role.AGENT):
         from mesosctl.inventory import names
 

@@ -7,8 +7,9 @@ complete one. Files that `previous.py` keeps belong to neither series, and are n
 
 from __future__ import annotations
 
+import glob
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -18,6 +19,7 @@ from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, control_machine, previous, sealed
 from mesosctl.operations.backup.contents import Contents
 from mesosctl.operations.backup.previous import KeptBackup
+from mesosctl.support.text import list_some
 
 
 @dataclass(slots=True)
@@ -59,6 +61,33 @@ def store(
         older_files = list(series.list_older().values())
     series.delete_surplus(older_files, keep, stored)
     return stored
+
+
+def describe_newer_volumes(file: Path, opened: Contents, passphrase: Secret, selection: Sequence[str]) -> Iterator[str]:
+    """Yield a note for each backup beside `file` that has the newest data of some apps, if `file` does not.
+
+    `selection` has the ids of the apps and groups that are being restored, and is empty for all.
+    """
+    name = re.sub(r"(\.partial)?(\.(older|kept)-[\d.-]+)?$", "", file.name)
+    newer = {}
+    for path in {file.parent / name, *file.parent.glob(f"{glob.escape(name)}.partial*")} - {file}:
+        with suppress(RefusedError):
+            other = contents.read(sealed.read(path), passphrase, path)
+            if other.made > opened.made and _is_same_cluster(other, opened):
+                newer[path] = other
+
+    groups = tuple(f"/{id.strip('/')}/".replace("//", "/") for id in selection or ["/"])
+    mentioned: set[str] = set()
+    for path, other in sorted(newer.items(), key=lambda item: -item[1].made):
+        if apps := {volume.app for volume in other.volumes if f"{volume.app}/".startswith(groups)} - mentioned:
+            mentioned |= apps
+            yield f"{path} (made on {other.when}) has newer data of {list_some(sorted(apps), 'in all')}"
+
+
+def _is_same_cluster(one: Contents, other: Contents) -> bool:
+    # Two clusters may have the same name. Backups of early releases have no id.
+    ids = {record.id for record in map(control_machine.extract_record, (one, other)) if record}
+    return one.cluster == other.cluster and len(ids) <= 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,9 +145,7 @@ class _Series:
     def _read_member(self, path: Path) -> Contents:
         """Return a file's contents. Raise RefusedError if it cannot be opened, or does not belong to this series."""
         old = contents.read(sealed.read(path), self.passphrase, path)
-        # Two clusters may have the same name. Backups of early releases have no id.
-        ids = {record.id for record in map(control_machine.extract_record, (old, self.new)) if record}
-        if old.cluster != self.new.cluster or len(ids) > 1:
+        if not _is_same_cluster(old, self.new):
             raise RefusedError(f"it belongs to another cluster, named {old.cluster}")
         if old.data is None or bool(old.unsaved) != bool(self.new.unsaved):
             raise RefusedError(f"it is not a {'partial' if self.new.unsaved else 'complete'} backup")

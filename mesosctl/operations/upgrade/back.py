@@ -32,6 +32,7 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.earlier_releases import controller_children
+from mesosctl.tasks.marathon.browser_certificate import describe_issuer_changes
 from mesosctl.tasks.mesos.package import HOME, find_installed_runtime
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
@@ -84,6 +85,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
             *_warn_of_lost_settings(cluster, former.missing_features),
             *_warn_of_reverted_credentials(former.changed_principals),
             *_warn_of_unrestored_runtimes(context),
+            *_warn_of_browser_certificate(context, former),
         ]
         losses_of_apps, affected_ids = _find_app_losses(context, former.missing_features)
         losses += losses_of_apps
@@ -218,6 +220,18 @@ def _warn_of_lost_settings(cluster: Cluster, missing_features: Collection[str]) 
         yield from _warn_of_ignored_keys({"tasks.volume_grace_period": cluster.tasks.volume_grace_period})
     if "limits" in missing_features:
         yield from _warn_of_lost_protections(cluster)
+
+
+def _warn_of_browser_certificate(context: ClusterReader, former: upgrade.Former) -> Iterator[str]:
+    """Yield warnings if the rollback removes Marathon's certificate for browsers, or restores an earlier one."""
+    upgraded = (facts.tls for name, facts in context.facts.items() if name in former.releases)
+    files = [(tls.browser_file, tls.former_browser_file) for tls in upgraded]
+    yield from describe_issuer_changes(context.cluster, files)
+
+    if "browser_certificate" in former.missing_features and context.cluster.browser_certificate:
+        yield "the previous version lacks browser_certificate: remove that key from the inventory"
+    elif any(present != restored for present, restored in files):
+        yield "browser_certificate will be as before the upgrade, until you run `bootstrap` of the previous mesosctl"
 
 
 def _warn_of_unrestored_runtimes(context: ClusterReader) -> Iterator[str]:

@@ -22,6 +22,21 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "browser-certificate",
+        meaning="The inventory has `browser_certificate`, but a host would run a Marathon that cannot present it: the "
+        "original Marathon, or the bundled one before 0.10.0.",
+        advice="Remove the key, or run `mesosctl upgrade` first.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "certificate-rejected",
+        meaning="A new certificate in `mesos.tls`, `browser_certificate` or Marathon's keystore has failed a test "
+        "handshake, so its clients could not connect. The message has OpenSSL's reason.",
+        advice="Correct the file. `unable to get local issuer certificate` means that an intermediate certificate is "
+        "missing, or that the cluster does not trust the CA. If the dates are rejected, check this machine's clock.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "cluster-secured",
         meaning="The cluster uses TLS and passwords, but your inventory does not ask for them, so applying it would "
         "turn that protection off. Usually a colleague has run `mesosctl secure`, and your copy of the inventory is "
@@ -29,7 +44,7 @@ IDS = (
         advice="Get the current inventory, for example with `git pull`, or add `secure: true` to yours. If this "
         "machine lacks the passwords too, run `mesosctl state import FILE` with a colleague's export. To change "
         "certificates on purpose, see [moving to your own "
-        "certificates](../security.md#move-a-secured-cluster-to-your-own-certificates).",
+        "certificates](servers.md#move-a-secured-cluster-to-your-own-certificates).",
     ),
     declare(
         IdKind.REFUSAL,
@@ -157,7 +172,7 @@ IDS = (
         meaning="A host's certificate is invalid, or expires in less than 14 days. Without a valid certificate, other "
         "services and clients refuse to connect to the host.",
         advice="Run the commands in the message, usually `mesosctl bootstrap`, to renew it. If you supply your own "
-        "certificates in `mesos.tls`, replace those files first.",
+        "certificates in `mesos.tls`, `browser_certificate` or a keystore, replace those files first.",
     ),
     declare(
         IdKind.CAUSE,

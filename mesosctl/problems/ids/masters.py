@@ -17,7 +17,7 @@ IDS = (
         "marathon-principal",
         meaning="Marathon's principal, which is the user name with which it registers with Mesos, would change. Mesos "
         "would reject the new name, and Marathon could no longer manage its apps.",
-        advice="Keep the old [principal](../security.md#use-your-own-certificates-and-credentials) in "
+        advice="Keep the old [principal](servers.md#use-your-own-certificates-and-credentials) in "
         "`mesos.authentication.marathon`. With Apache Mesos, you can change it by running `mesosctl bootstrap` "
         "without `--limit`.",
     ),

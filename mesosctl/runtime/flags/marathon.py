@@ -368,6 +368,9 @@ class MarathonFlags(Flags):
     secret_keys: str | None = optional(
         PATH, "File with the keys that encrypt secrets, one per line. Without it, definitions with secrets are refused."
     )
+    browser_certificate: str | None = optional(
+        PATH, "PEM chain and key for the hosts in its first line, `names: HOST ...`; read again when it changes."
+    )
     ssl_keystore_password: str | None = optional(TEXT, "Password of the keystore.")
     ssl_keystore_path: str | None = optional(PATH, "Keystore (JKS or PKCS #12) with key and certificate: serve HTTPS.")
     task_launch_confirm_timeout: int = flag(INTEGER, "300000", "Time after which an unconfirmed launch is abandoned.")

@@ -36,6 +36,7 @@ from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.marathon.api.server import create_application
 from mesosctl.runtime.marathon.api.subscriptions import HTTP_CALLBACK
+from mesosctl.runtime.marathon.browser_certificate import BrowserCertificate
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.effects import Effects
@@ -217,6 +218,11 @@ def _load_tls(flags: MarathonFlags) -> Tls | None:
         tls = load_marathon_tls(flags, os.environ)
     if tls is None and not flags.http:
         raise ValueError("--disable_http needs --ssl_keystore_path, or LIBPROCESS_SSL_ENABLED with a certificate")
+
+    if flags.browser_certificate is not None:
+        if tls is None:
+            raise ValueError("--browser_certificate needs HTTPS, for example with --ssl_keystore_path")
+        tls.server.sni_callback = BrowserCertificate(flags.browser_certificate).select
     return tls
 
 

@@ -6,17 +6,15 @@ environment variables `LIBPROCESS_SSL_*`, which also configure Marathon's connec
 
 from __future__ import annotations
 
-import os
 import ssl
-import tempfile
 from collections.abc import Mapping
 
-from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from mesosctl.runtime import tls
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.marathon.keystore import read_keystore
 from mesosctl.shared import client_tls
+from mesosctl.shared.keystore import read_keystore
 
 
 def load_marathon_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | None:
@@ -50,24 +48,7 @@ def server_context(path: str, password: str | None) -> ssl.SSLContext:
 
     Raises OSError, and ValueError if the password is wrong or the keystore has no key.
     """
-    keystore = read_keystore(path, password)
-    if keystore.key is None or not keystore.chain:
-        raise ValueError(f"{path} contains no private key with a certificate")
-
-    # OpenSSL reads keys only from files. Encrypt the key with a throwaway passphrase, so that it is never written to
-    # disk in clear text.
-    passphrase = os.urandom(16).hex()
-    encoded = keystore.key.private_bytes(
-        Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(passphrase.encode())
-    )
-    chain = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in keystore.chain)
-
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    with tempfile.NamedTemporaryFile() as file:
-        file.write(encoded + chain)
-        file.flush()
-        context.load_cert_chain(file.name, password=passphrase)
-    return context
+    return read_keystore(path, password).create_context()
 
 
 def client_context(path: str | None, password: str | None, *, ignore_hostname: bool) -> ssl.SSLContext:

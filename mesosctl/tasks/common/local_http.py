@@ -11,6 +11,7 @@ import gzip
 import json
 from typing import Any
 
+from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import endpoint
 from mesosctl.templates.filters import sh
 
@@ -60,8 +61,18 @@ def make_expiry_test(address: str, port: int) -> str:
 
     The server's files cannot tell that, because they may have been renewed since the server started.
     """
-    connect = f"SSL_CERT_FILE=/dev/null timeout 15 openssl s_client -connect {sh(endpoint(address, port))}"
-    return f"{connect} </dev/null | {HAS_EXPIRED}"
+    return f"{make_handshake_command(address, port)} </dev/null | {HAS_EXPIRED}"
+
+
+def make_rejection_test(address: str, port: int, *, name: str, ca_file: str) -> str:
+    """Return a sh command that succeeds if the server presents a certificate that is not valid for `name`."""
+    options = f"-CAfile {sh(ca_file)} -partial_chain -verify_{'ip' if is_address(name) else 'hostname'} {sh(name)}"
+    return f"{make_handshake_command(address, port)} {options} </dev/null 2>&1 | grep -q '^verify error'"
+
+
+def make_handshake_command(address: str, port: int | str) -> str:
+    """Return a sh command that connects with TLS, and prints the server's certificate among other details."""
+    return f"SSL_CERT_FILE=/dev/null timeout 15 openssl s_client -connect {sh(endpoint(address, port))}"
 
 
 def pack_output(command: str) -> str:

@@ -21,7 +21,7 @@ from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import File, FileReverted, Resource, ServiceRemoved
 from mesosctl.settings.references import MARATHON_SECRETS
 from mesosctl.tasks.common import configuration_directory
-from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.marathon import browser_certificate, own_keystore, secret_keys
 from mesosctl.tasks.marathon.flags import build_start_flags
 from mesosctl.tasks.mesos import security as mesos_security
 from mesosctl.tasks.mesos.flags import split_at
@@ -55,6 +55,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         _build_credentials_file(cluster, variables),
         *secret_keys.resources(cluster, host, facts),
         _build_keystore(cluster, host),
+        own_keystore.build_stamp_file(cluster, host, facts),
+        *browser_certificate.resources(cluster, host, facts),
         _build_service_file(cluster, facts),
     ]
 
@@ -166,6 +168,8 @@ def _build_removal_resources(cluster: Cluster, host: Host, facts: Facts) -> list
     return [
         ServiceRemoved(name=NAME, manager=facts.init),
         *(FileReverted(path=path) for path in paths),
+        own_keystore.build_stamp_file(cluster, host, facts),
+        *browser_certificate.resources(cluster, host, facts),
         *secret_keys.resources(cluster, host, facts),
     ]
 

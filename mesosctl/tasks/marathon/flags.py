@@ -11,7 +11,7 @@ from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.model.distribution import MesosKind
 from mesosctl.settings.flag_values import parse_duration_seconds
 from mesosctl.tasks.common import configuration_directory, zookeeper_url
-from mesosctl.tasks.marathon import gpus, secret_keys
+from mesosctl.tasks.marathon import browser_certificate, gpus, secret_keys
 from mesosctl.tasks.mesos import logins, patience, task_user
 from mesosctl.tasks.mesos.configuration import list_extra_marathon_logins
 from mesosctl.tasks.mesos.flags import browser_flags, first_master_endpoint, limit_flags, login_flags
@@ -67,6 +67,9 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     # While the operator's password is being rotated, Marathon accepts a second password from this file.
     if list_extra_marathon_logins(cluster):
         flags["http_logins"] = f"{configuration_directory(cluster)}/http-logins"
+    # Marathon has no keystore yet while the cluster is being secured.
+    if cluster.browser_certificate and not cluster.moving:
+        flags["browser_certificate"] = browser_certificate.get_path(cluster)
 
     switches = {}
     authentication = cluster.mesos.authentication

@@ -12,10 +12,16 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
-from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.common.local_http import make_basic_auth_command, make_expiry_test, make_request_command
+from mesosctl.tasks.common import configuration_directory, endpoint
+from mesosctl.tasks.common.local_http import (
+    make_basic_auth_command,
+    make_expiry_test,
+    make_rejection_test,
+    make_request_command,
+)
 from mesosctl.tasks.marathon.configuration import NAME, credentials_file, log_file
 from mesosctl.tasks.marathon.flags import build_marathon_flags
+from mesosctl.tasks.marathon.own_keystore import get_trusted_cas
 from mesosctl.tasks.mesos.releases import remove_outdated_releases
 from mesosctl.templates.filters import sh
 
@@ -52,13 +58,19 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def _build_member_query(cluster: Cluster, host: Host) -> str:
     """Return the query by which a rolling restart finds the leader, which normally restarts last.
 
-    A restarted follower cannot forward requests to a leader whose certificate has expired. So the query prints nothing
-    for a Marathon with such a certificate, which then restarts first.
+    A restarted follower cannot forward requests to a leader whose certificate it rejects, because that has expired or
+    is from a CA that is no longer trusted. So the query prints nothing for Marathons with such a certificate, which
+    then restart first, and together.
     """
     marathon, query = cluster.marathon, build_leadership_query(cluster, host)
     if not marathon.https_only or len(cluster.with_role(Role.MARATHON)) == 1:
         return query
-    return f"{make_expiry_test(marathon.flags.get('https_address', host.address), marathon.client_port)} || {query}"
+
+    address = marathon.flags.get("https_address", host.address)
+    if not get_trusted_cas(cluster):
+        return f"{make_expiry_test(address, marathon.client_port)} || {query}"
+    ca_file = f"{configuration_directory(cluster)}/ca.pem"
+    return f"{make_rejection_test(address, marathon.client_port, name=host.address, ca_file=ca_file)} || {query}"
 
 
 def build_leadership_query(cluster: Cluster, host: Host) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import tarfile
+from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.model import Cluster
@@ -17,6 +18,15 @@ def detect_runtime(cluster: Cluster, source: MesosTarball) -> str:
     """Return `BUNDLED` or `APACHE` for a tarball. If the file is not on this machine, assume `APACHE`."""
     path = locate_tarball(cluster, source.file)
     return _inspect_tarball(path, path.stat().st_mtime) if path.is_file() else APACHE
+
+
+def has_feature(cluster: Cluster, source: MesosTarball, feature: str) -> bool:
+    """Return whether a tarball of the bundled runtime lists a feature in its `shared/features.txt`."""
+    with suppress(tarfile.TarError, OSError, EOFError), tarfile.open(locate_tarball(cluster, source.file)) as archive:
+        for member in archive:
+            if member.name.endswith("/mesosctl/shared/features.txt") and (file := archive.extractfile(member)):
+                return f"\n{feature} ".encode() in file.read()
+    return False
 
 
 @functools.lru_cache(maxsize=8)

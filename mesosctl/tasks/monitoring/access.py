@@ -13,8 +13,10 @@ import base64
 import functools
 import hashlib
 import json
+from collections.abc import Iterable
 from datetime import datetime
 
+from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import METRICS, OPERATOR
 from mesosctl.resources.types import File, FileReverted, Resource
@@ -36,6 +38,7 @@ Alertmanager's API can silence alerts and shows webhook URLs.
 """
 GOSSIP_NAME = "mesos-alertmanager"
 """The name in the certificate that the Alertmanagers present to each other."""
+LOSS_WARNING = "monitoring will lose its password and TLS: anyone who can reach its ports can read all metrics"
 
 
 def metrics_password(cluster: Cluster) -> str:
@@ -47,6 +50,12 @@ def metrics_password(cluster: Cluster) -> str:
 def is_protected(cluster: Cluster) -> bool:
     """Return whether monitoring uses TLS and passwords."""
     return bool(metrics_password(cluster))
+
+
+def loses_protection(cluster: Cluster, facts: Iterable[Facts]) -> bool:
+    """Return whether monitoring is protected on any of these hosts, and would go on running without that."""
+    will_be_open = bool(cluster.with_role(Role.MONITORING)) and not is_protected(cluster)
+    return will_be_open and any(host_facts.tls.protects_monitoring for host_facts in facts)
 
 
 def alerts_password(cluster: Cluster) -> str:

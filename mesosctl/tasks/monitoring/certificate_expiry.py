@@ -13,24 +13,19 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 
+from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem, Severity
 from mesosctl.security.certificates import read_dns_names
-from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, INGRESS_FIX, Expiry, find_expiring
+from mesosctl.support.expiry import AUTHORITY, BROWSER, HOST, INGRESS, INGRESS_FIX, KEYSTORE, Expiry, find_expiring
 from mesosctl.tasks.common import configuration_directory
+from mesosctl.tasks.common.local_http import make_handshake_command
+from mesosctl.tasks.marathon import browser_certificate, own_keystore
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
 
-# Shell commands that print the certificate chain in each of the ingress' files, in base64. `sed` extracts the
-# certificates, and leaves out the private key. `tell KEY VALUE` is mesosctl's shell function that prints a value. Each
-# chain begins with the word in `INGRESS`, so that `_read_chain_expiries` can distinguish it from a host's chain.
-_INGRESS_QUERY = f"""\
-for _file in /etc/mesos-ingress/*.pem; do
-	[ ! -f "$_file" ] || tell certificates "$({{ echo {INGRESS}
-		sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "$_file"; }} | base64 -w 0)"
-done
-"""
-
+_PRINT_CERTIFICATES = "sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p'"
+"""A shell command that copies the certificates from PEM, and leaves out any private key."""
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
@@ -40,9 +35,17 @@ def build_certificate_query(cluster: Cluster) -> str:
     Only the certificates are copied from the files, so no private key leaves the host. The shell function `tell`, which
     prints a key and a value, is defined by the surrounding script.
     """
-    ingress_query = _INGRESS_QUERY if cluster.with_role(Role.INGRESS) else ""
+    query = _build_files_query(INGRESS, "/etc/mesos-ingress/*.pem") if cluster.with_role(Role.INGRESS) else ""
+    if cluster.browser_certificate:
+        query += _build_files_query(BROWSER, sh(browser_certificate.get_path(cluster)))
+    if cluster.own_keystore:
+        # Ask Marathon itself, because the keystore may have been replaced since Marathon started.
+        flags = cluster.marathon.flags
+        connect = make_handshake_command(flags.get("https_address", "localhost"), flags.get("https_port", "8443"))
+        report = _build_report(KEYSTORE, f"{connect} -showcerts </dev/null 2>/dev/null | {_PRINT_CERTIFICATES}")
+        query += f"[ ! -f {sh(cluster.marathon.home)}/bin/start-marathon ] || {report}\n"
     if not cluster.mesos.tls:
-        return ingress_query
+        return query
 
     directory = configuration_directory(cluster)
     # Each pair is a certificate and a file of CAs: first for Mesos, then for ZooKeeper.
@@ -50,11 +53,21 @@ def build_certificate_query(cluster: Cluster) -> str:
         (f"{directory}/certificate.pem", f"{directory}/ca.pem"),
         (zookeeper_tls.KEYSTORE, zookeeper_tls.TRUSTSTORE),
     )
-    return ingress_query + "".join(
-        f"[ ! -f {sh(cert)} ] || tell certificates \"$(sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "
+    return query + "".join(
+        f'[ ! -f {sh(cert)} ] || tell certificates "$({_PRINT_CERTIFICATES} '
         f'{sh(cert)} {sh(ca)} 2>/dev/null | base64 -w 0)"\n'
         for cert, ca in file_pairs
     )
+
+
+def _build_files_query(kind: str, pattern: str) -> str:
+    report = _build_report(kind, f'{_PRINT_CERTIFICATES} "$_file"')
+    return f'for _file in {pattern}; do [ ! -f "$_file" ] || {report}; done\n'
+
+
+def _build_report(kind: str, command: str) -> str:
+    """Return a shell command that reports the chain which `command` prints, after a line with its kind."""
+    return f'tell certificates "$({{ echo {kind}; {command}; }} | base64 -w 0)"'
 
 
 def parse_certificate_answers(answers: Iterable[str]) -> tuple[Expiry, ...]:
@@ -65,11 +78,20 @@ def parse_certificate_answers(answers: Iterable[str]) -> tuple[Expiry, ...]:
     return find_earliest_expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
 
 
-def list_declared_expiries(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
-    """Return when the certificate that `bootstrap` would install on a host expires, and when its CA expires."""
+def list_declared_expiries(cluster: Cluster, host: Host, facts: Facts | None) -> tuple[Expiry, ...]:
+    """Return when the certificates that a host uses after `bootstrap` expire, except those of the ingress."""
     tls = cluster.mesos.tls
     authorities = tls.ca if tls and tls.ca else ""
-    return find_earliest_expiries([host.certificate + authorities] if host.certificate else [])
+    chains = [host.certificate + authorities] if host.certificate else []
+
+    if host.has(Role.MARATHON) and cluster.browser_certificate:
+        chains.append(f"{BROWSER}\n{browser_certificate.get_pem(cluster)}")
+    if host.has(Role.MARATHON) and cluster.own_keystore and facts:
+        from mesosctl.shared.keystore import format_chain  # slow to import
+
+        with suppress(ValueError):
+            chains.append(f"{KEYSTORE}\n{format_chain(own_keystore.load(cluster, facts).chain)}")
+    return find_earliest_expiries(chains)
 
 
 def find_earliest_expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
@@ -79,7 +101,7 @@ def find_earliest_expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
     )
     # For each kind, the dictionary keeps the last item of the list, which is the earliest expiry.
     earliest = {expiry.kind: expiry for expiry in latest_first}
-    return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
+    return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS, BROWSER, KEYSTORE) if kind in earliest)
 
 
 def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
@@ -103,13 +125,16 @@ def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
     if chain.startswith(INGRESS):
         yield Expiry(INGRESS, int(current.not_valid_after_utc.timestamp()), name=next(iter(read_dns_names(chain)), ""))
         return
-    yield Expiry(HOST, int(current.not_valid_after_utc.timestamp()))
+
+    # Marathon's chains are replaced as a whole, so their CAs are not reported separately.
+    marathon_kind = next((kind for kind in (BROWSER, KEYSTORE) if chain.startswith(f"{kind}\n")), None)
+    yield Expiry(marathon_kind or HOST, int(current.not_valid_after_utc.timestamp()))
 
     # Walk up the chain. If a CA has several certificates, use the certificate that expires last.
     while issuers := [certificate for certificate in others if certificate.subject == current.issuer]:
         others = [certificate for certificate in others if certificate not in issuers]
         current = max(issuers, key=lambda certificate: certificate.not_valid_after_utc)
-        yield Expiry(AUTHORITY, int(current.not_valid_after_utc.timestamp()))
+        yield Expiry(marathon_kind or AUTHORITY, int(current.not_valid_after_utc.timestamp()))
 
 
 def report_expiring_certificates(
@@ -131,6 +156,10 @@ def report_expiring_certificates(
 def _suggest_fix(cluster: Cluster, kind: str) -> str:
     if kind == INGRESS:
         return INGRESS_FIX
+    if kind == BROWSER:
+        return "replace the file of browser_certificate, then mesosctl bootstrap"
+    if kind == KEYSTORE:
+        return f"replace {cluster.own_keystore} on each host with Marathon, then mesosctl bootstrap"
     if not cluster.secure:
         return "replace the files of mesos.tls, then mesosctl bootstrap"
     return "mesosctl secure --rotate" if kind == AUTHORITY else "mesosctl bootstrap"

@@ -133,7 +133,7 @@ def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[R
         *install_software(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
         Account(name=USER, home="/var/lib/prometheus"),
         Directory(path=TEXTFILES),
-        _build_certificate_metrics_file(cluster, host),
+        _build_certificate_metrics_file(cluster, host, facts),
         *access.exporter_files(cluster, host),
         unit_file(NODE_EXPORTER, unit),
         build_service(NODE_EXPORTER, request, status=401 if unit.web else 200, facts=facts),
@@ -158,13 +158,13 @@ def _choose_web_flag(tarball: Tarball | None, facts: Facts) -> str:
     return "--web.config" if is_old else "--web.config.file"
 
 
-def _build_certificate_metrics_file(cluster: Cluster, host: Host) -> Resource:
+def _build_certificate_metrics_file(cluster: Cluster, host: Host, facts: Facts) -> Resource:
     """Return the file of metrics that says when the host's certificate and its CA expire.
 
     The same run of mesosctl writes this file and installs the certificates. A host that is down during a renewal keeps
     both its old certificates and its old file, so the metrics stay correct.
     """
-    expiries = certificate_expiry.list_declared_expiries(cluster, host)
+    expiries = certificate_expiry.list_declared_expiries(cluster, host, facts)
     if not expiries:
         return FileReverted(path=CERTIFICATES)
     name = "mesosctl_certificate_expiry_timestamp_seconds"

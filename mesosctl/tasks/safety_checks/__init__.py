@@ -32,6 +32,7 @@ from mesosctl.tasks.safety_checks import (
     marathon,
     mesos,
     network,
+    own_certificates,
     ownership,
     packages,
     reset,
@@ -160,6 +161,7 @@ CHECKS = (
     SafetyCheck("ownership", _check_ownership, _SETUP | _SERVICES, needs=[Extra.OCCUPANTS]),
     SafetyCheck("first secrets", _check_first_secrets, components_of_stages("configure")),
     SafetyCheck("certificates", _check_certificates, components_of_stages("configure", "ingress", "monitoring")),
+    SafetyCheck("own certificates", own_certificates.find_refusals, components_of_stages("configure")),
     SafetyCheck(
         "cut-off services",
         apply_to_hosts(site_services.refuse_cutting_off),

@@ -93,7 +93,8 @@ def check_machine_is_current(cluster: Cluster, trusted: TrustedCasByHost) -> Pro
             (),
             "the cluster is secured with a different certificate authority from mesos.tls.ca",
             "to move it to your own certificates, first declare its passwords in the inventory, and then accept this "
-            "(see `mesosctl explain docs/security.md#move-a-secured-cluster-to-your-own-certificates`). If you did not "
+            "(see `mesosctl explain docs/reference/servers.md#move-a-secured-cluster-to-your-own-certificates`). If "
+            "only browsers need your certificate, keep `secure: true` and set browser_certificate. If you did not "
             "mean to change them, get the current inventory",
             may_be_accepted=True,
         )

@@ -26,6 +26,8 @@ class SurveyedRun:
     """The facts of the servers (ZooKeeper, masters, Marathon) that are not in `hosts`. None if they were not asked."""
     changes_members: bool = False
     """Whether the run adds or removes ZooKeeper servers one at a time. If so, the checks judge only the first step."""
+    installs_software: bool = True
+    """Whether the run installs the programs of Mesos and Marathon. Otherwise the hosts keep their versions."""
 
     @property
     def all_facts(self) -> Mapping[str, Facts]:

@@ -18,7 +18,7 @@ software on it. Other safety checks detect the second case.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import parse_server_addresses
@@ -29,6 +29,7 @@ from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
+from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.record import recall
 from mesosctl.tasks.safety_checks import authority, state_folder
 
@@ -84,13 +85,19 @@ def find_refusals(
         _check_cluster_name(cluster, member_facts),
         _check_swapped_hosts(cluster, member_facts),
         state_folder.find_refusals(cluster, member_facts),
-        authority.find_refusals(
-            cluster, {name: host_facts.identity.authorities for name, host_facts in member_facts.items()}
-        ),
+        _check_authorities(cluster, member_facts),
     ):
         if remaining := [refusal for refusal in check_results if not accepted.covers(refusal)]:
             return remaining
     return []
+
+
+def _check_authorities(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    trusted = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
+    for refusal in authority.find_refusals(cluster, trusted):
+        if refusal.id == authority.CLUSTER_SECURED and access.loses_protection(cluster, facts.values()):
+            refusal = replace(refusal, text=f"{refusal.text}. With this inventory, {access.LOSS_WARNING}")
+        yield refusal
 
 
 def _map_addresses_to_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:

@@ -24,7 +24,7 @@ from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.shared import client_tls
-from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, WARNING_PERIOD, Expiry
+from mesosctl.support.expiry import AUTHORITY, BROWSER, HOST, INGRESS, WARNING_PERIOD, Expiry
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport import TransportError
@@ -122,6 +122,7 @@ class HttpClient:
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _load_tls_context(ca_file, authorities) if parts.scheme == "https" else None
         self._has_own_authorities = bool(ca_file or authorities)
+        self._is_from_inventory = bool(authorities)
         self._dial = dial or dial_directly
         self._advice = advice or {}
         self._renew = renew
@@ -270,7 +271,10 @@ class HttpClient:
                 connection.close()
             raise
         certificate_ends.record_expiries(
-            self._host, _read_certificate_expiries(secured, has_own_authorities=self._has_own_authorities)
+            self._host,
+            _read_certificate_expiries(
+                secured, has_own_authorities=self._has_own_authorities, is_from_inventory=self._is_from_inventory
+            ),
         )
         return secured
 
@@ -346,14 +350,21 @@ def _load_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
         ) from None
 
 
-def _read_certificate_expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
+def _read_certificate_expiries(
+    connection: ssl.SSLSocket, *, has_own_authorities: bool, is_from_inventory: bool
+) -> Iterator[Expiry]:
     """Yield when a server's verified certificate expires, so that the command can warn if that is soon.
 
     `has_own_authorities` is true if the caller supplied the CAs, rather than using the system's. In that case, the
-    expiry time of the CA that signed the certificate is yielded too.
+    expiry time of the CA that signed the certificate is yielded too. `is_from_inventory` is true if they are the
+    CAs of an inventory's cluster.
     """
     certificate: dict[str, Any] = connection.getpeercert() or {}
     since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
+    # The cluster's servers have an IP address in their certificates. Marathon's `browser_certificate` rarely has one.
+    if not is_from_inventory and all(kind == "DNS" for kind, _ in certificate.get("subjectAltName", ())):
+        yield Expiry(BROWSER, until)
+        return
     if not has_own_authorities:
         # The kind of an `Expiry` decides how early the warning begins. For the kind HOST, it begins 90 days
         # (`WARNING_PERIOD`) before the expiry. But the server may be a proxy with an ACME certificate that is valid for

@@ -112,6 +112,10 @@ argument_specs:
             type: list
             description: 'Further host names under which browsers open the web UIs, such as that of a reverse
               proxy. Add the port unless it is 80 or 443. Example: C([marathon.example.com, "tools.example.com:8443"]).'
+          browser_certificate:
+            type: str
+            description: 'Your certificate for Marathon under the names of C(browser_hosts): PEM with the
+              chain and its key. A secret: take it from a vault, or write C(env:NAME) or C(file:PATH).'
           tasks:
             type: dict
             description: Keeps tasks from exhausting the processors, memory and disks of the bundled agents.

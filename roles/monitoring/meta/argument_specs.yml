@@ -62,6 +62,10 @@ argument_specs:
           packages:
             type: list
             description: 'Further OS packages for every host. mesosctl never uninstalls them. Example: C([nfs-common]).'
+          browser_certificate:
+            type: str
+            description: 'Your certificate for Marathon under the names of C(browser_hosts): PEM with the
+              chain and its key. A secret: take it from a vault, or write C(env:NAME) or C(file:PATH).'
           backups:
             type: dict
             description: When a backup is overdue.

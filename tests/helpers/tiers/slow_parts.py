@@ -76,6 +76,7 @@ FEATURES = {
     ),
     "security": (
         "cluster/test_absence",
+        "cluster/test_company_certificates",
         "cluster/test_expired_certificates",
         "cluster/test_framework_page",
         "cluster/test_site_accounts",

@@ -47,10 +47,10 @@ READ_BY = {
     "mesos_names": f"{_OF_BALANCERS} names mesos.agent.port unmanaged_files",
     "mesos_agent": f"{_OF_MESOS} hosts_file host_settings volume_retention tasks names docker.logins "
     "mesos.quick_detection mesos.master.port mesos.agent marathon.port firewall task_ports",
-    "marathon": f"{_OF_MESOS} java marathon tasks.pull_latest tasks.volume_grace_period",
+    "marathon": f"{_OF_MESOS} browser_certificate java marathon tasks.pull_latest tasks.volume_grace_period",
     "mesos_ingress": f"{_OF_BALANCERS} optional_roles ingress ssh.port monitoring.node_port",
     "monitoring": "defaults secure bundle hardening.protect_monitoring monitoring mesos.master.port mesos.agent.port "
-    "marathon.port backups.every",
+    "browser_certificate marathon.port backups.every",
 }
 """The paths of the keys of `mesosctl_cluster`. A section stands for all of its keys."""
 # These roles install the extra packages, and write the identity file, which records whether there are operator keys.

@@ -12,8 +12,8 @@ import pytest
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Secret
-from mesosctl.operations.backup import generations
-from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, UnsavedInstance
+from mesosctl.operations.backup import generations, sealed
+from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, UnsavedInstance, read
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
 
@@ -192,3 +192,16 @@ def test_a_file_from_before_a_clock_jump_does_not_replace_a_newer_copy(tmp_path,
 
     stored = Backup(volumes="a").store(file, 1, 4.0)
     assert [spared.path for spared in stored.spared] == [newest_copy]
+
+
+def test_a_restore_is_told_of_the_newest_file_with_each_volume(tmp_path):
+    file, passphrase = tmp_path / "night[1].backup", Secret("test", "first")
+    for now, volumes in enumerate(("c", "abc", "a", "a")):
+        Backup(volumes=volumes, is_partial=volumes != "abc").store(file, keep=2, now=now)
+    opened = read(sealed.read(file), passphrase, file)
+
+    for selection in ([], ["/"], ["a"]):
+        [note] = generations.describe_newer_volumes(file, opened, passphrase, selection)
+        assert note.startswith(f"{file}.partial (")
+        assert note.endswith("has newer data of /a")
+    assert list(generations.describe_newer_volumes(file, opened, passphrase, ["/b", "/c"])) == []

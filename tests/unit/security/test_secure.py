@@ -188,7 +188,7 @@ def test_certificates_of_the_user_exclude_it(inventory: Path) -> None:
 
 def test_the_messages_lead_a_secured_cluster_to_certificates_of_the_user(inventory: Path, cluster: Cluster) -> None:
     assert cluster.vault
-    section = "docs/security.md#move-a-secured-cluster-to-your-own-certificates"
+    section = "docs/reference/servers.md#move-a-secured-cluster-to-your-own-certificates"
     inventory.write_text(INVENTORY + 'mesos: {tls: {certificate: "{host}.pem", key: "{host}.key"}}\n')
     assert any(section in error.expected for error in read(inventory).errors)
 

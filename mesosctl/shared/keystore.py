@@ -15,13 +15,22 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+import os
+import ssl
 import struct
-from collections.abc import Iterator
+import tempfile
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
-from cryptography.hazmat.primitives.serialization import load_der_private_key, pkcs12
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    PrivateFormat,
+    load_der_private_key,
+    pkcs12,
+)
 from cryptography.x509 import Certificate, load_der_x509_certificate
 
 _MAGIC = 0xFEEDFEED
@@ -43,10 +52,39 @@ class Keystore:
     """The key's certificate, followed by the certificates of its issuers."""
     trusted: tuple[Certificate, ...] = ()
 
+    def create_context(self) -> ssl.SSLContext:
+        """Return the context of a server with this key and chain. Raises OSError or ValueError."""
+        if self.key is None or not self.chain:
+            raise ValueError("the keystore contains no private key with a certificate")
+        return create_server_context(self.key, format_chain(self.chain).encode())
+
+
+def format_chain(chain: Iterable[Certificate]) -> str:
+    return "".join(certificate.public_bytes(Encoding.PEM).decode() for certificate in chain)
+
+
+def create_server_context(key: PrivateKeyTypes, chain: bytes) -> ssl.SSLContext:
+    """Return the context of a server with this key and PEM chain. Raises OSError."""
+    # OpenSSL reads keys only from files. Encrypt the key with a throwaway passphrase, so that it is never written to
+    # disk in clear text.
+    passphrase = os.urandom(16).hex()
+    encoded = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(passphrase.encode()))
+
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(encoded + chain)
+        file.flush()
+        context.load_cert_chain(file.name, password=passphrase)
+    return context
+
 
 def read_keystore(path: str, password: str | None) -> Keystore:
     """Read a keystore. Raises OSError, and ValueError if the file is not a keystore or the password is wrong."""
-    data = Path(path).read_bytes()
+    return parse_keystore(Path(path).read_bytes(), password, path)
+
+
+def parse_keystore(data: bytes, password: str | None, path: str) -> Keystore:
+    """Parse the content of the keystore at `path`. Raises ValueError."""
     if data[:4] == struct.pack(">I", _MAGIC):
         try:
             return _read_jks(data, (password or "").encode("utf-16-be"))
