@@ -373,10 +373,10 @@ class Master:
             if failures and len(failures) == len(self._masters):
                 for failure in failures:
                     raise_if_refused(failure)
-                raise MesosctlError(
-                    f"no master responds: {failures[0].where}: {failures[0].what}",
-                    fix="if only SSH reaches the hosts, add --via-ssh; otherwise mesosctl doctor says why",
-                )
+                fix = "if only SSH reaches the hosts, add --via-ssh; otherwise mesosctl doctor says why"
+                if failures[0].cause == "certificate":
+                    fix = "the file of --ca-file must also contain the cluster's ca.pem; else mesosctl doctor says why"
+                raise MesosctlError(f"no master responds: {failures[0].where}: {failures[0].what}", fix=fix)
             if not self._masters or time.monotonic() > deadline:
                 raise MesosctlError("no master leads", fix="mesosctl doctor says why")
             time.sleep(0.5)

@@ -37,7 +37,7 @@ def try_handshake(server_context: ssl.SSLContext, *, name: str, trusted: str) ->
     """
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
     try:
-        client = _create_client_context(trusted).wrap_bio(to_client, to_server, server_hostname=name)
+        client = _get_client_context(trusted).wrap_bio(to_client, to_server, server_hostname=name)
         server = server_context.wrap_bio(to_server, to_client, server_side=True)
         # The certificate is in the server's first answer, or in its second if it asks for another key exchange.
         for side in (client, server, client, server, client):
@@ -49,7 +49,7 @@ def try_handshake(server_context: ssl.SSLContext, *, name: str, trusted: str) ->
 
 
 @functools.lru_cache(maxsize=4)
-def _create_client_context(trusted: str) -> ssl.SSLContext:
+def _get_client_context(trusted: str) -> ssl.SSLContext:
     if not trusted:
         return client_tls.create_unverified_context()
     # Python accepts only ASCII here, but the comments in a bundle of CAs may have other characters.
