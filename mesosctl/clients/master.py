@@ -375,7 +375,7 @@ class Master:
                     raise_if_refused(failure)
                 fix = "if only SSH reaches the hosts, add --via-ssh; otherwise mesosctl doctor says why"
                 if failures[0].cause == "certificate":
-                    fix = "the file of --ca-file must also contain the cluster's ca.pem; else mesosctl doctor says why"
+                    fix = "check that the CA file (--ca-file, MESOSCTL_CA_FILE) has the cluster's current ca.pem too"
                 raise MesosctlError(f"no master responds: {failures[0].where}: {failures[0].what}", fix=fix)
             if not self._masters or time.monotonic() > deadline:
                 raise MesosctlError("no master leads", fix="mesosctl doctor says why")

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from mesosctl.errors import Severity
 from mesosctl.model import Secret
 from mesosctl.settings.reader import SettingsReader
+from mesosctl.settings.references import LITERAL
 
 if TYPE_CHECKING:
     from cryptography.x509 import Certificate
@@ -45,7 +46,8 @@ def check_certificate_file(file: Secret, path: tuple[str, ...], reader: Settings
     if not reader.require_secrets or file.value is None:
         return False
     if flaw := find_chain_flaw(file.value):
-        reader.report_at_path(path, f"{file.reference} {flaw.description}", expected=flaw.expected)
+        expected = "file:PATH" if file.reference == LITERAL else flaw.expected
+        reader.report_at_path(path, f"{file.reference} {flaw.description}", expected=expected)
         return False
     if flaw := find_missing_issuer(file.value):
         message = f"{file.reference} {flaw.description}"
@@ -82,7 +84,8 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
             )
         if not belongs_to_key[0]:
             return ChainFlaw(
-                f"begins with {chain[0].subject.rfc4514_string()}, not with its own certificate", _EXPECTED_LAYOUT
+                f"begins with {chain[0].subject.rfc4514_string()}, but the key belongs to a later certificate",
+                _EXPECTED_LAYOUT,
             )
         for certificate in chain:
             if flaw := _check_key_size(certificate) or _check_signature(certificate):

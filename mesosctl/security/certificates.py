@@ -122,6 +122,15 @@ def read_chain(pem: str) -> list[x509.Certificate]:
         return []
 
 
+def find_top_issuer(chain: list[x509.Certificate]) -> x509.Name:
+    """Return the CA at which the path from the first certificate ends. Clients must know that CA already."""
+    issuers = {link.subject: link.issuer for link in chain[1:]}
+    top = chain[0].issuer
+    while top in issuers:
+        top = issuers.pop(top)
+    return top
+
+
 def read_dns_names(chain: str) -> list[str]:
     """Return the DNS names of the first certificate in a PEM text, or none if it cannot be read."""
     from cryptography import x509

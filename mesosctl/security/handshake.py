@@ -5,10 +5,12 @@ from __future__ import annotations
 import functools
 import ssl
 from contextlib import suppress
+from datetime import UTC, datetime
 
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
+from mesosctl.security.certificates import read_chain
 from mesosctl.shared import client_tls
 from mesosctl.shared.keystore import create_server_context
 
@@ -27,7 +29,13 @@ def find_rejection(chain: str, key: str, *, name: str, trusted: str) -> str:
         server = create_server_context(private_key, chain.encode())
     except ssl.SSLError as error:
         return _describe_error(error)
-    return try_handshake(server, name=name, trusted=trusted)
+
+    reason = try_handshake(server, name=name, trusted=trusted)
+    # OpenSSL does not say which certificate of the chain has expired.
+    expired = (link for link in read_chain(chain) if link.not_valid_after_utc < datetime.now(UTC))
+    if reason and (link := next(expired, None)):
+        reason += f" ({link.subject.rfc4514_string()} was valid until {link.not_valid_after_utc:%Y-%m-%d})"
+    return reason
 
 
 def try_handshake(server_context: ssl.SSLContext, *, name: str, trusted: str) -> str:

@@ -68,7 +68,7 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
         (AUTHORITY, "the certificate authority", WARNING_PERIOD),
         (HOST, "the certificate", WARNING_PERIOD),
         (INGRESS, "a certificate of the ingress", INGRESS_WARNING_PERIOD),
-        (BROWSER, "the certificate for browsers", INGRESS_WARNING_PERIOD),
+        (BROWSER, "the certificate chain for browsers", INGRESS_WARNING_PERIOD),
         (KEYSTORE, "the certificate of Marathon's keystore", WARNING_PERIOD),
     ):
         earliest: dict[str, Expiry] = {}

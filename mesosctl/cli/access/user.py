@@ -248,6 +248,13 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
     ca_certificates = endpoints.get_ca_certificates(cluster)
     ca_file = f"{cluster.name}-ca.pem"
 
+    if url := browser_certificate.describe_url(cluster):
+        echo(
+            f"With your company's CA, open the web UI at {url}. In the lines below, use that URL as MESOSCTL_MARATHON, "
+            "and your company's root certificate as MESOSCTL_CA_FILE.",
+            wrap=True,
+        )
+
     warning = "The password will not be shown again. " if password else ""
     echo(f"{warning}On a laptop or in a CI job:\n")
     echo(f"cat >{ca_file} <<'END'\n{ca_certificates}END")
@@ -258,8 +265,6 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
         echo("mesosctl app list")
 
     echo(f"\nThe same user and password open the web UIs: {' and '.join(marathons[:1] + masters[:1])}")
-    if urls := browser_certificate.list_urls(cluster):
-        echo(f"Browsers and CI jobs that trust your own CA can use {urls[0]} instead, without {ca_file}.", wrap=True)
 
     # If this machine reaches Marathon only through SSH, the URLs above may not work for the new user either.
     routes = Routes(cluster)

@@ -54,7 +54,7 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
       mesosctl status
       mesosctl status --watch 5
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     while True:
         cluster_status = session.status()
         show = partial(_show, session.cluster, watch=watch, verbose=options.verbose)

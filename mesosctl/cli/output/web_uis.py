@@ -68,8 +68,8 @@ def format_login_hints(cluster: Cluster) -> Iterator[str]:
     if cluster.secure and state.password.exists():
         yield f"Log in to the web UIs and APIs as {OPERATOR}, with the password in {state.password}"
         yield f"To make a browser trust the web UIs, import the CA certificate {state.authorities}"
-        if urls := browser_certificate.list_urls(cluster):
-            yield f"Browsers that trust your own CA need no import for Marathon at {urls[0]}"
+        if url := browser_certificate.describe_url(cluster):
+            yield f"Browsers that trust your own CA need no import for Marathon at {url}"
 
 
 def _group_by_host(tunnels: Sequence[WebUiTunnel]) -> list[list[WebUiTunnel]]:

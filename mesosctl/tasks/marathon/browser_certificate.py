@@ -13,7 +13,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.browser_names import select_browser_hosts
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.security.certificates import read_chain, read_dns_names
+from mesosctl.security.certificates import find_top_issuer, read_chain, read_dns_names
 from mesosctl.support.text import printable
 
 FILE = "conf/browser.pem"
@@ -29,10 +29,13 @@ def get_pem(cluster: Cluster) -> str:
     return (cluster.browser_certificate.value or "") if cluster.browser_certificate else ""
 
 
-def list_urls(cluster: Cluster) -> list[str]:
-    """Return the URLs at which Marathon presents the certificate."""
+def describe_url(cluster: Cluster) -> str:
+    """Return where Marathon presents the certificate, for a message, or "" if it does not."""
     entries = select_browser_hosts(cluster, read_dns_names(pem)) if (pem := get_pem(cluster)) else {}
-    return [f"https://{entry}" for entry in entries if not entry.endswith(f":{cluster.mesos.master.port}")]
+    port = cluster.marathon.client_port
+    direct = [f"https://{entry}" for entry in entries if entry.endswith(f":{port}")]
+    indirect = [f"https://{name}:{port} (or your proxy for that port)" for name in entries.values()]
+    return next(iter(direct + indirect), "")
 
 
 def format_file(cluster: Cluster) -> str:
@@ -59,20 +62,21 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def describe_issuer_changes(cluster: Cluster, files: Iterable[tuple[str, str]]) -> Iterator[str]:
     """Yield a warning for each name whose issuer changes. `files` has each host's present and future file."""
-    changes: dict[str, str | None] = {}
+    changes: dict[str, tuple[str, str] | None] = {}
     for present_file, future_file in files:
         present, future = _map_names_to_issuers(present_file), _map_names_to_issuers(future_file)
         changes |= {name: future.get(name) for name in present | future if present.get(name) != future.get(name)}
 
-    for name, issuer in sorted(changes.items()):
-        root = "the root of that CA" if issuer else ClusterState(cluster.state_dir).authorities
-        source = issuer or "the cluster's own CA"
+    for name, issuers in sorted(changes.items()):
+        source, root = issuers or ("the cluster's own CA", ClusterState(cluster.state_dir).authorities)
         yield printable(
             f"Marathon's certificate for {name} will come from {source}: browsers and pipelines that use this name "
             f"must trust {root}"
         )
 
 
-def _map_names_to_issuers(file: str) -> dict[str, str]:
-    chain = read_chain(file) if file else []
-    return dict.fromkeys(read_names(file), chain[0].issuer.rfc4514_string()) if chain else {}
+def _map_names_to_issuers(file: str) -> dict[str, tuple[str, str]]:
+    """Return for each name the CA that has issued its certificate, and the CA at which the file's chain ends."""
+    if not (file and (chain := read_chain(file))):
+        return {}
+    return dict.fromkeys(read_names(file), (chain[0].issuer.rfc4514_string(), find_top_issuer(chain).rfc4514_string()))

@@ -14,7 +14,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.problems import Problem, Severity
-from mesosctl.security.certificates import read_chain
+from mesosctl.security.certificates import find_top_issuer, read_chain
 from mesosctl.tasks.marathon import browser_certificate, own_keystore
 from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
@@ -86,7 +86,7 @@ def _test_mesos_tls(cluster: Cluster, host: Host, facts: Facts) -> Problem | Non
     return _make_problem(
         "its certificate of mesos.tls",
         find_rejection(host.certificate, host.key.value, name=host.address, trusted=cas if is_served else ""),
-        f"{cluster.mesos.tls.certificate} needs a current certificate for the host's address and key, followed by "
+        "each host's file needs a current certificate for its address and key, followed by "
         "the intermediate certificates that lead to mesos.tls.ca",
         is_installed=facts.tls.mesos_digest == hashlib.sha256(files).hexdigest(),
     )
@@ -136,8 +136,8 @@ def _test_browser_certificate(cluster: Cluster, facts: Mapping[str, Facts]) -> P
 
     # The inventory's check cannot tell whether a missing issuer is a root, but the installed chain can.
     intermediates = {link.subject for links in installed for link in links[1:] if link.subject != link.issuer}
-    if chain[0].issuer in intermediates - {link.subject for link in chain}:
-        reason = f"it lacks the intermediate certificate {chain[0].issuer.rfc4514_string()}"
+    if (top := find_top_issuer(chain)) in intermediates - {link.subject for link in chain}:
+        reason = f"it lacks the intermediate certificate {top.rfc4514_string()}"
 
     fix = "put a current server certificate, its intermediate certificates and its key into the file"
     return _make_problem("browser_certificate", reason, fix, is_installed=chain in installed)

@@ -33,7 +33,7 @@ class Issued(NamedTuple):
         return self.chain + self.key
 
     def drop_intermediate(self) -> Issued:
-        return self._replace(certificates=self.certificates[:1])
+        return self._replace(certificates=self.certificates[:-1])
 
     def to_keystore(self, password: str) -> bytes:
         own, *others = self.certificates
@@ -42,14 +42,15 @@ class Issued(NamedTuple):
 
 
 class CompanyCa:
-    def __init__(self, name: str = "Example") -> None:
+    def __init__(self, name: str = "Example", *, has_policy_ca: bool = False) -> None:
         is_ca = x509.BasicConstraints(ca=True, path_length=None)
         root = _sign(f"{name} Root", None, [is_ca], -30, 3650)
         self.root = root.chain
-        self._issuing = _sign(f"{name} Issuing", root, [is_ca], -30, 1825)
+        parent = _sign(f"{name} Policy", root, [is_ca], -30, 3000) if has_policy_ca else root
+        self._issuing = _sign(f"{name} Issuing", parent, [is_ca], -30, 1825)
 
     def issue(self, *names: str, days: float = 300, starts_in_days: float = -10, for_servers: bool = True) -> Issued:
-        """Return a certificate for these names and addresses, followed by that of the issuing CA."""
+        """Return a certificate for these names and addresses, followed by its intermediates."""
         alternatives = [x509.IPAddress(ipaddress.ip_address(n)) if is_address(n) else x509.DNSName(n) for n in names]
         usage = x509.OID_SERVER_AUTH if for_servers else x509.OID_CLIENT_AUTH
         extensions = [x509.SubjectAlternativeName(alternatives), x509.ExtendedKeyUsage([usage])]
@@ -70,4 +71,5 @@ def _sign(name, issuer, extensions, first_day, last_day) -> Issued:
     for extension in extensions:
         builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
     certificate = builder.sign(issuer.private_key if issuer else key, hashes.SHA256())
-    return Issued(key, (certificate, *(issuer.certificates[:1] if issuer else ())))
+    intermediates = [link for link in issuer.certificates if link.subject != link.issuer] if issuer else []
+    return Issued(key, (certificate, *intermediates))

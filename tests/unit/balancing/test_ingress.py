@@ -201,7 +201,7 @@ def test_own_certificates_need_their_key_and_are_watched(tmp_path):
     [
         ("{own}", "has no key"),
         ("{key}", "has no certificate"),
-        ("{issuer}{own}{key}", "not with its own certificate"),
+        ("{issuer}{own}{key}", "the key belongs to a later certificate"),
         ("{unterminated}{issuer}{key}", "has -----BEGIN in the middle of line"),
         ("{own}{key}", "lacks the certificate of its issuer"),
     ],

@@ -53,7 +53,7 @@ def load(**keys):
 def load_with_browser_certificate(pem, **keys):
     Path("cluster.pem").write_text(pem)
     hosts = ["Cluster.example.com:8080", ADDRESS, "a.b.example.com", "example.com", "192.0.2.1"]
-    return load(browser_hosts=hosts, browser_certificate="file:cluster.pem", **keys)
+    return load(**{"browser_hosts": hosts, "browser_certificate": "file:cluster.pem"} | keys)
 
 
 def load_with_tls(issued, ca=CA.root, **keys):
@@ -122,7 +122,9 @@ def test_a_file_from_windows_with_the_key_first_works():
 
 def test_the_inventory_refuses_a_file_that_is_of_no_use():
     for pem, keys, message in (
-        (CA.issue(ADDRESS, "192.0.2.1", "other.example.com").pem, {}, "covers no name"),
+        (CA.issue(ADDRESS, "192.0.2.1", "other.example.com").pem, {}, "`browser_hosts` has"),
+        (CA.issue(NAME).pem + CA.issue(NAME).pem, {}, "two certificates"),
+        (access.make_gossip_identity(load()), {"browser_hosts": [access.GOSSIP_NAME]}, "type of key"),
         (CA.issue(NAME).chain, {}, "has no key"),
         (CA.issue(NAME).pem, {"secure": False}, "needs a secured cluster"),
     ):
@@ -160,9 +162,17 @@ def test_a_bad_browser_certificate_is_refused_unless_it_is_installed(flaw):
     assert_only_warns(cluster, make_facts(browser_file=browser_certificate.format_file(cluster)))
 
 
-def test_a_renewal_must_keep_the_intermediate():
-    facts = make_facts(browser_file=format_host_file(CA.issue(NAME)))
-    [refusal] = list_refusals(load_with_browser_certificate(CA.issue(NAME).drop_intermediate().pem), facts)
+def test_the_advertised_url_has_marathons_port():
+    for entries in ([NAME], [f"{NAME}:5050", f"{NAME}:8080"]):
+        cluster = load_with_browser_certificate(CA.issue(NAME).pem, browser_hosts=entries)
+        assert browser_certificate.describe_url(cluster).startswith(f"https://{NAME}:8080")
+
+
+@pytest.mark.parametrize("ca", [CA, CompanyCa(has_policy_ca=True)])
+def test_a_renewal_must_keep_the_intermediates(ca):
+    facts = make_facts(browser_file=format_host_file(ca.issue(NAME)) + ca.root)
+    assert list_refusals(load_with_browser_certificate(ca.issue(NAME).pem), facts) == []
+    [refusal] = list_refusals(load_with_browser_certificate(ca.issue(NAME).drop_intermediate().pem), facts)
     assert "lacks the intermediate" in refusal.text
     assert list_refusals(load_with_browser_certificate(OTHER_CA.issue(NAME).drop_intermediate().pem), facts) == []
 
@@ -202,7 +212,7 @@ BAD_CERTIFICATES = {
     "unable to get local issuer": CA.issue(ADDRESS).drop_intermediate(),
     "issuer certificate": OTHER_CA.issue(ADDRESS),
     "not valid for": CA.issue(NAME),
-    "has expired": CA.issue(ADDRESS, days=-1),
+    f"has expired (CN={ADDRESS} was valid until": CA.issue(ADDRESS, days=-1),
     "not yet valid": CA.issue(ADDRESS, starts_in_days=1),
     "purpose": CA.issue(ADDRESS, for_servers=False),
     "does not belong": CA.issue(ADDRESS)._replace(private_key=CA.issue(ADDRESS).private_key),
