@@ -161,6 +161,10 @@ def test_add(company):
     assert "order 42 shipped" in company.run_pipeline(standby, "logs", "/shop/hello")
     assert sorted(map(company.browse_logs, ROLES)) == ["Live", "Live (via the leader)", "Live (via the leader)"]
 
+    # A colleague's checkout lacks the key.
+    (company.folder / "cluster.pem").unlink()
+    company.run("status")
+
 
 def test_renew(company):
     issued = company.ca.issue("*.site.test")
