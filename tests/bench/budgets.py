@@ -66,12 +66,12 @@ CLUSTER = {
         Cost(processes=63, sessions=1, round_trips=1, sent=11_000),
     ),
     ("doctor",): (
-        Cost(processes=507, sessions=1, round_trips=8, sent=148_000),
-        Cost(processes=227, sessions=1, round_trips=6, sent=95_000),
+        Cost(processes=539, sessions=1, round_trips=9, sent=148_000),
+        Cost(processes=259, sessions=1, round_trips=7, sent=95_000),
     ),
     ("verify",): (
-        Cost(processes=659, sessions=1, round_trips=7, sent=198_000),
-        Cost(processes=347, sessions=1, round_trips=5, sent=131_000),
+        Cost(processes=695, sessions=1, round_trips=7, sent=198_000),
+        Cost(processes=384, sessions=1, round_trips=5, sent=131_000),
     ),
 }
 """The costs of a server with all roles and of an agent, measured in a secured cluster that needs no change."""

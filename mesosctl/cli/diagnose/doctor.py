@@ -56,8 +56,8 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     configuration that differs from the inventory, a lost quorum, and drained agents that apps are waiting for.
 
     It also starts a short test task on each agent, reads the task's log and connects to its port. It requests each
-    app's URL from each ingress host, and tries a DNS name and a virtual IP address (VIP) on each agent. Nothing else is
-    changed.
+    app's URL from each ingress host, and tries a DNS name and a virtual IP address (VIP) on each agent. It tests Docker
+    with a container. Nothing else is changed.
 
     Exits with 0 if there is nothing to fix, and otherwise with 1. Some findings are listed without changing the exit
     code: apps that fail through their own fault, apps whose instances all run on one host, disks that are filling up,

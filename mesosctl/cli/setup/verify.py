@@ -136,7 +136,8 @@ def verify(
 ) -> ExitCode:
     """Test that the hosts and the cluster are set up correctly.
 
-    Run it after an installation or a change. It starts a short test task on each agent, and changes nothing else.
+    Run it after an installation or a change. It starts a short test task and a container on each agent, and changes
+    nothing else.
 
     On each host, a testinfra suite checks files and their modes and owners, services, every tool's proxy settings, and
     SELinux. Each file that mesosctl manages is compared with the inventory, as in `mesosctl plan`.

@@ -39,7 +39,10 @@ try_containers() {
 	_result=no-container _tried=0
 	for _network in /run/docker/netns/????????????; do
 		is_bridged "$_network" || continue
-		_result=$(try bridge.conf "$_network")
+		_attempt=$(try bridge.conf "$_network")
+		# A container that is just starting or exiting, such as mesosctl's own test container, proves nothing.
+		case $_attempt in passed*) ;; *) sleep 3; is_bridged "$_network" || continue ;; esac
+		_result=$_attempt
 		case $_result in passed*) break ;; esac
 		[ $((_tried += 1)) -lt 2 ] || break
 	done
