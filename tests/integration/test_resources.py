@@ -259,7 +259,7 @@ def test_a_block_without_its_end_is_left_alone(box: Box) -> None:
     box.sh("sed -i '/END/d' /srv/t/shared; echo precious >>/srv/t/shared")
     reader = box.run([block], APPLY)
     assert reader.failed
-    assert "by hand" in reader.failed.message
+    assert "directly below mesosctl's lines" in reader.failed.message
     assert "precious" in box.sh("cat /srv/t/shared")
 
 
