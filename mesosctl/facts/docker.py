@@ -97,7 +97,7 @@ class DockerFacts:
     has_data: bool = False
     """Whether the engine has containers, images or volumes."""
     has_started: bool = False
-    """Whether an engine has left its folders on this host, even one that is no longer installed."""
+    """Whether Docker has ever run on this host, judging by its data folders. It may have been uninstalled since."""
     containerd_root: str = "/var/lib/containerd"
     has_containerd_images: bool = False
     """Whether Docker has images in `containerd_root`. Both are collected only if `data-root` is set."""

@@ -18,7 +18,7 @@ restart_foreign() {
 		rm -f "$S/$2-units"
 	fi
 
-	# Otherwise they would fail, and leave containers behind whose names block their next start.
+	# The attached units would otherwise fail, and leave containers behind whose names block their next start.
 	[ -z "$_attached" ] || timeout "$limit" systemctl stop -- $_attached
 	control "$1" restart "$2"
 }
@@ -32,6 +32,7 @@ describe_dependents() {
 	done
 }
 
+# is_job UNIT: whether a timer or a path unit starts it.
 is_job() { case $(show_property "$1" TriggeredBy) in *.timer* | *.path*) ;; *) return 1 ;; esac; }
 
 # runs_steadily UNIT: fails for a unit that may exit without our doing: a timer's job, or one that has just crashed.
@@ -117,6 +118,7 @@ start_dependents() {
 			printf '%s\n' "note: after the restart of $1, these units started and then exited without an error (${down_units# })"
 			return 0
 		fi
+		# A start that has timed out is not repeated.
 		[ $_status != 124 ] || break
 	done
 	return 1

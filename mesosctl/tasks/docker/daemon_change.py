@@ -67,13 +67,11 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
     old = read_state(engine)
     change = _compare_states(old, _compute_state(cluster, host, facts, old), engine)
 
-    was_stopped_by_interruption = engine.restarting and engine.pending_change
-    if engine.running or was_stopped_by_interruption:
-        restarts = (
-            bool(change.list_keys(Needs.RESTART))
-            or not engine.running
-            or _prefers_restart(cluster, host, engine, change)
-        )
+    was_interrupted = engine.restarting and engine.pending_change
+    if engine.running:
+        restarts = bool(change.list_keys(Needs.RESTART)) or _prefers_restart(cluster, host, engine, change)
+    elif was_interrupted:
+        restarts = True
     else:
         # A stopped engine is started for the inventory's keys, because only a start shows whether it accepts them.
         may_start = bool(engine.path) and choose_engine_source(cluster, facts) != "none"
@@ -83,7 +81,8 @@ def plan_change(cluster: Cluster, host: Host, facts: Facts) -> DaemonChange:
         return change
 
     change = replace(change, restarts=True, drain_reason=_explain_drain(cluster, host, engine, change))
-    if engine.is_damaged_by_reload and change.ends_with_reload(engine) and engine.info.get("ContainersRunning") == 0:
+    is_idle = engine.info.get("ContainersRunning") == 0
+    if is_idle and engine.is_damaged_by_reload and change.ends_with_reload(engine):
         return replace(change, drain_reason="a temporary live-restore would end with a harmful reload")
     return change
 
@@ -93,7 +92,8 @@ def _prefers_restart(cluster: Cluster, host: Host, engine: DockerFacts, change: 
     if not (engine.is_damaged_by_reload and change.ends_with_reload(engine)):
         return False
     stops_something = engine.dependent_units or _explain_drain(cluster, host, engine, change)
-    return not (stops_something or replace(change, restarts=True).ends_with_reload(engine))
+    reloads_anyway = replace(change, restarts=True).ends_with_reload(engine)
+    return not (stops_something or reloads_anyway)
 
 
 def plan_first_start(state: DaemonState, engine: DockerFacts) -> DaemonChange:
