@@ -107,9 +107,10 @@ class AgentRestarts:
         host, facts = observer.cluster.host(name), observer.run.facts[name]
         flags = agent_flags(observer.cluster, host)
         registered = observer.registered_addresses.get(flags["hostname"], "")
-        # Behind NAT, the advertised address is none of the host's own.
-        advertised = get_advertised_address(flags)
-        return registered if advertised and registered not in (advertised, *facts.network.addresses) else ""
+        network = facts.network
+        # Behind NAT, the advertised address is none of the host's own, so its absence proves nothing.
+        can_tell = network.lists_all_addresses and get_advertised_address(flags) in network.addresses
+        return registered if can_tell and registered not in network.addresses else ""
 
     def _find_ended_tasks(self, names: Sequence[str]) -> Faults:
         promised = {name: self.judge.baseline.unchecked_agents[name] for name in names}

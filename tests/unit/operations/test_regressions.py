@@ -86,18 +86,26 @@ def test_an_agent_that_restarted_before_ctrl_c_is_checked_before_the_next(cluste
         assert cluster.restarts == []
 
 
-@pytest.mark.parametrize(("has_old_address", "blamed"), [(True, "a1"), (False, "a2")])
-def test_tasks_that_had_lost_their_agents_address_are_not_blamed_on_the_run(cluster, has_old_address, blamed):
+@pytest.mark.parametrize(
+    ("device", "addresses", "flags", "is_excused"),
+    [
+        pytest.param("eth0", ["192.0.2.4"], {}, True, id="the address is gone"),
+        pytest.param("eth0", ["192.0.2.4", "192.0.2.99"], {}, False, id="the host has both"),
+        pytest.param("eth0", ["192.0.2.4"], {"advertise_ip": "192.0.2.98"}, False, id="behind NAT"),
+        pytest.param("", ["192.0.2.4"], {}, False, id="only the login's address is known"),
+    ],
+)
+def test_tasks_that_had_lost_their_agents_address_are_not_blamed(cluster, device, addresses, flags, is_excused):
+    cluster.set("hosts.a1.flags", flags)
     cluster.registered_addresses["a1"] = "192.0.2.99"
-    if has_old_address:
-        host = cluster.hosts["a1"]
-        interfaces = tuple(Interface("eth0", address, 24) for address in ("192.0.2.4", "192.0.2.99"))
-        host.facts = replace(host.facts, network=replace(host.facts.network, interfaces=interfaces))
+    host = cluster.hosts["a1"]
+    interfaces = tuple(Interface(device, address, 24) for address in addresses)
+    host.facts = replace(host.facts, network=replace(host.facts.network, interfaces=interfaces))
 
     cluster.set(*MISTAKES["tasks are killed"])
     said = cluster.bootstrap(expect=1)
-    assert f"{blamed}: lost-tasks" in said
-    assert ("no longer has the address 192.0.2.99" in said) is not has_old_address
+    assert f"{'a2' if is_excused else 'a1'}: lost-tasks" in said
+    assert ("no longer has the address 192.0.2.99" in said) is is_excused
 
 
 def test_an_interrupted_repair_continues(cluster):
