@@ -51,6 +51,8 @@ class RollingMember:
     """Whether the restart stops the Mesos tasks that run on the host."""
     restarts_alone: bool = False
     """Whether no other host may restart at the same time. See `Command.restarts`."""
+    stays_down: bool = False
+    """Whether the member is down, and its turn will neither start nor restart it."""
 
     @property
     def is_serving(self) -> bool:
@@ -63,7 +65,7 @@ class RollingMember:
 
     def assume_applied(self) -> RollingMember:
         """Return the member's state after its turn has succeeded. It no longer matters then whether it leads."""
-        return self if self.stays_expired else RollingMember("follower", self.restarts)
+        return self if self.stays_expired or self.stays_down else RollingMember("follower", self.restarts)
 
 
 def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
@@ -92,9 +94,17 @@ def read_member_state(dry_run: ResultReader) -> RollingMember:
     )
 
     mode = next((mode for mode in dry_run.members.values() if mode), "")
-    ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
-    alone = any(get_restarted_service(item) for item in restarting)
-    return RollingMember(mode, restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks, restarts_alone=alone)
+    services = [item for item in dry_run.resources if isinstance(item, Service)]
+    # With `restart=False`, a rollback has given a broken member up, and has warned that the quorum will be interrupted.
+    is_left_stopped = any(service.member and service.restart and not service.start for service in services)
+    return RollingMember(
+        mode,
+        restarts,
+        obstacle=next(obstacles, ""),
+        ends_tasks=restarts and any(service.ends_tasks for service in services),
+        restarts_alone=any(get_restarted_service(item) for item in restarting),
+        stays_down=is_left_stopped and not (mode or restarts),
+    )
 
 
 def plan_restart_order(members: Mapping[str, RollingMember], quorum: int) -> tuple[list[str], list[str]]:
@@ -197,5 +207,6 @@ def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], to
         cause="quorum",
         message=f"not restarted: only {serving} of the other {total - 1} members are serving, and the restart would "
         f"cost the quorum of {majority(total)}",
-        fix="bring the other members back first (`mesosctl status` shows them), then run this again",
+        fix="bring the other members back first, then run this again. `mesosctl status` shows them, and "
+        "`mesosctl start-cluster` starts stopped ones",
     )

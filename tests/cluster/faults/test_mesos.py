@@ -108,6 +108,23 @@ def test_a_changed_flag_restarts_the_masters_one_at_a_time(cluster: Cluster) -> 
     cluster.green_status()
 
 
+@pytest.mark.slow
+def test_two_masters_do_not_restart_while_the_third_is_stopped(cluster: Cluster) -> None:
+    cluster.sh("h3", "systemctl stop mesos-master")
+    eventually(lambda: masters(cluster)["leaders"] and masters(cluster)["followers"])
+    before = {host: main_pid(cluster, host, "mesos-master") for host in ("h1", "h2")}
+    cluster.edit(lambda document: document.update(mesos={"master": {"flags": {"max_completed_frameworks": "8"}}}))
+
+    hosts = cluster.report("bootstrap", "--yes", expect=1)["hosts"]
+    assert {hosts[host]["failure"]["cause"] for host in before} == {"quorum"}
+    assert before == {host: main_pid(cluster, host, "mesos-master") for host in before}
+
+    cluster.mesosctl("start-cluster")
+    cluster.mesosctl("bootstrap", "--yes")
+    assert all(main_pid(cluster, host, "mesos-master") != pid for host, pid in before.items())
+    cluster.green_status()
+
+
 def test_a_flag_that_is_refused_takes_down_one_agent_only(cluster: Cluster) -> None:
     before = {host: main_pid(cluster, host, "mesos-agent") for host in AGENTS}
     cluster.edit(lambda document: document.update(mesos={"agent": {"flags": {"credential": "/nowhere"}}}))

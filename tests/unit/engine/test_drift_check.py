@@ -144,6 +144,20 @@ def test_members_that_are_in_order_count_for_the_quorum(hosts):
     assert having(hosts.take(), Status.CHANGED) == ["h2 service server"]
 
 
+def test_a_member_that_stays_stopped_does_not_count_for_the_quorum(hosts):
+    steps = [STEPS[1], step("servers", replace(SERVER, start=False), quorum_role=Role.MASTER)]
+    hosts.write("h3/init.d/server", "exit 3")
+    assert not hosts.take(steps).failed
+
+    hosts.remove("h2/b")
+    for _ in range(2):
+        assert hosts.take(steps).failures["h2"].cause == "quorum"
+    assert not (hosts.folder / "restarts").exists()
+
+    hosts.write("h3/init.d/server", "exit 0")
+    assert having(hosts.take(steps), Status.CHANGED) == ["h2 service server"]
+
+
 def test_a_running_service_that_is_not_ready_fails_the_run(hosts):
     hosts.write("h2/ill")
     hosts.write("h3/ill")
