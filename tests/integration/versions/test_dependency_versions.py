@@ -58,7 +58,8 @@ def python_with_oldest_packages(tmp_path_factory):
     run(UV, "venv", "--python", sys.executable, folder)
     run(UV, "pip", "install", "--python", python, "--resolution=lowest-direct", "--requirements=pyproject.toml")
     lowest_versions.write_text(run(UV, "pip", "freeze", "--python", python))
-    run(UV, "pip", "install", "--python", python, "--constraints", lowest_versions, "--editable", ".[dev]")
+    # Constraints would not do: the type stubs of Paramiko ask for a newer cryptography than mesosctl needs.
+    run(UV, "pip", "install", "--python", python, "--overrides", lowest_versions, "--editable", ".[dev]")
     return python
 
 
