@@ -5,6 +5,7 @@ During an upgrade, each host keeps the files of its previous version. They stay 
 
 - `forward.py` has the operations `upgrade` and `upgrade --finalize`, and `back.py` has `rollback`.
 - `down_services.py` decides what a rollback does about services that are already down.
+- `voters.py` tells whether ZooKeeper and the masters keep their quorum during the restarts.
 - `implicit.py` plans the upgrade that a `bootstrap` makes when it finds another version on the hosts.
 - `libraries.py` decides which hosts get the control machine's Python libraries.
 - `canary.py` tries the new version on a few hosts first.

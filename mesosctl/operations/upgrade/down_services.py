@@ -14,28 +14,16 @@ from functools import partial
 
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.report import Action, Report, Status
+from mesosctl.model import Cluster, Host
+from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.upgrade.canary import gather_statuses
 from mesosctl.operations.upgrade.steps import find_services_meant_to_run
+from mesosctl.operations.upgrade.voters import HostService, add_server_statuses, find_down, list_voters
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.status import HostStatus, majority
-
-HostService = tuple[str, str]
-"""The names of a host and of one of its services."""
-
-
-def find_down(statuses: Mapping[str, HostStatus]) -> set[HostService]:
-    return {
-        (name, component.service)
-        for name, host in statuses.items()
-        for component in COMPONENTS
-        if component.role in host.standings and not host.standings[component.role].state.works
-    }
+from mesosctl.tasks.status import HostStatus
 
 
 def find_dispensable(statuses: Mapping[str, HostStatus]) -> set[HostService]:
@@ -53,43 +41,33 @@ def choose_voters_to_start(
     context: ClusterReader, steps: Sequence[Step], statuses: Mapping[str, HostStatus]
 ) -> set[HostService]:
     """Return the voters on the selected hosts that are down, but needed. Raise RefusedError if they are too few."""
-    roles = {Role.ZOOKEEPER, Role.MASTER}
-    servers = [host for host in context.cluster.hosts if host.roles & roles]
-    if unasked := [host for host in servers if host.name not in statuses and host.name not in context.unreachable]:
-        statuses = {**statuses, **gather_statuses(context.on(*unasked))[0]}
-    down = find_down(statuses)
-    if not down and all(host.name in statuses for host in servers):
+    statuses = add_server_statuses(context, statuses)
+    groups = list_voters(context.cluster, statuses)
+    if all(voters.working == voters.names for voters in groups):
         return set()
 
     dry_run = context.dry_run_steps(steps)
     if dry_run.interrupted:
         raise KeyboardInterrupt
-    restarted = {(name, result.subject) for name, result in dry_run.results() if Action.RESTART in result.actions}
     running = find_services_meant_to_run(list(statuses.values()))
     active = {(name, one.name) for name, host in statuses.items() for one in host.services if one.state == "active"}
     selected = {host.name for host in context.limit.hosts if host.name in statuses}
 
     needed: set[HostService] = set()
-    for component in (one for one in COMPONENTS if one.role in roles):
-        service, voters = component.service, {host.name for host in context.cluster.with_role(component.role)}
-        working = {name for name in voters if name in statuses and (name, service) not in down}
-        required = majority(len(voters))
-        has_quorum = len(working) >= required
-        if has_quorum and len(voters) >= 3 and any((name, service) in restarted for name in working):
-            required += 1
-
-        dependents = {later.service for later in COMPONENTS[COMPONENTS.index(component) :]}
-        if not voters or len(working) >= required or not any(running[name] & dependents for name in selected):
+    for voters in groups:
+        service, required = voters.component.service, voters.count_required(dry_run)
+        dependents = {later.service for later in COMPONENTS[COMPONENTS.index(voters.component) :]}
+        if len(voters.working) >= required or not any(running[name] & dependents for name in selected):
             continue
 
         # Without a quorum, an intact voter does not work either, but joins as soon as the others are back.
-        waiting = {name for name in voters if not has_quorum and (name, service) in active}
-        absent = voters - working - waiting - selected
-        if len(voters - absent) < required:
+        waiting = {name for name in voters.names if not voters.has_quorum and (name, service) in active}
+        absent = voters.names - voters.working - waiting - selected
+        if len(voters.names - absent) < required:
             what = f"{service} is down or cannot be reached, and the rollback needs it for the quorum"
             fix = "bring it back first (`mesosctl doctor` shows the cause). If --limit leaves it out, include it"
             refuse([Problem(id="no-spare-voter", hosts=tuple(sorted(absent)), text=what, fix=fix)])
-        needed |= {(name, service) for name in (voters - working) & selected}
+        needed |= {(name, service) for name in (voters.names - voters.working) & selected}
     return needed
 
 

@@ -20,7 +20,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Preco
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.preconditions import require_spare_voter
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.upgrade import canary, choice, host_settings, libraries, package_versions
+from mesosctl.operations.upgrade import canary, choice, host_settings, libraries, package_versions, voters
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
@@ -56,8 +56,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     def plan(self, context: ClusterReader) -> UpgradePlan:
         """Make a dry run of the upgrade, and choose the canaries among the hosts that it would change.
 
-        Raises RefusedError if an earlier `upgrade` is neither finalized nor rolled back. An earlier upgrade that
-        `bootstrap` made is finalized automatically.
+        Raises RefusedError if an earlier `upgrade` is neither finalized nor rolled back, or if the restarts would
+        cost a quorum. An earlier upgrade that `bootstrap` made is finalized automatically.
         """
         packages = self._resolve_packages(context)
         before, _ = canary.gather_statuses(context)
@@ -82,6 +82,10 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             upgrade.refuse_unfinalized(former, hosts_to_upgrade)
             finalizes_earlier = former.blocks(hosts_to_upgrade)
 
+        hosts = [host for host in context.limit.hosts if host.name in hosts_to_upgrade]
+        canaries = upgrade.choose_canaries(hosts, before)
+        refuse(voters.check_canaries_can_restart(context, report, before, canaries))
+
         return UpgradePlan(
             pending=bool(hosts_to_upgrade),
             question=f"Upgrade {context.cluster.name}?",
@@ -90,9 +94,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             report=report,
             before=before,
             packages=packages,
-            canaries=upgrade.choose_canaries(
-                [host for host in context.limit.hosts if host.name in hosts_to_upgrade], before
-            ),
+            canaries=canaries,
             notes=notes,
             finalizes_earlier=finalizes_earlier,
         )

@@ -20,7 +20,7 @@ from mesosctl.model.distribution import MesosTarball
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preconditions import require_spare_voter
-from mesosctl.operations.upgrade import canary, libraries
+from mesosctl.operations.upgrade import canary, libraries, voters
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import configuration_directory
@@ -127,10 +127,14 @@ def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -
 
     other_changes = _describe_other_changes(context, pending)
     why_not = _explain_missing_canary(context, other_changes) if use_canary else "--no-canary is given"
+    canaries = upgrade.choose_canaries(hosts_to_upgrade, before)
+    if not why_not and voters.check_canaries_can_restart(context, dry_run, before, canaries):
+        why_not = "a server is down, so the others cannot restart"
+
     return ImplicitUpgrade(
         dry_run=dry_run,
         before=before,
-        canaries=[] if why_not else upgrade.choose_canaries(hosts_to_upgrade, before),
+        canaries=[] if why_not else canaries,
         why_no_canary=why_not,
         other_changes=other_changes,
         finalizes_earlier=former.blocks([host.name for host in hosts_to_upgrade]),

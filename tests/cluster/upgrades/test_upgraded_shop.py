@@ -154,6 +154,16 @@ def test_a_backup_without_volumes_interrupts_nothing(previous, shop):
         previous.mesosctl("backup", *build_backup_arguments(previous, "state"))
 
 
+def test_an_upgrade_waits_for_a_stopped_master(cluster, previous, shop):
+    with shop.unharmed("refused upgrade", previous):
+        cluster.sh("h3", "systemctl stop mesos-master")
+        eventually(lambda: all(previous.status()["masters"][part] for part in ("leaders", "followers")))
+        refused = cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED)
+        cluster.mesosctl("start-cluster")
+    assert "no-spare-voter" in refused.stderr
+    assert_is_rolled_back(cluster)
+
+
 def test_an_upgrade_keeps_the_old_instances_of_open_releases(cluster, shop, stuck_deployments, slow_release):
     with shop.unharmed("upgrade", cluster):
         cluster.mesosctl("upgrade", "--yes")

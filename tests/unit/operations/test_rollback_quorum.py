@@ -1,4 +1,4 @@
-"""A rollback with services that are down either reaches its end, or is refused before it changes anything."""
+"""With services that are down, an upgrade or a rollback either reaches its end or is refused before any change."""
 
 from unittest.mock import MagicMock, Mock
 
@@ -12,7 +12,9 @@ from mesosctl.resources.types import Service
 from mesosctl.tasks.common.former_version import make_discard_command
 from mesosctl.tasks.components import list_components
 from mesosctl.tasks.status import HostStatus, RoleState, ServiceState
+from mesosctl.tasks.zookeeper.package import HOME
 from tests.helpers.toolkit import fake_hosts
+from tests.unit.operations.test_implicit_upgrade import declare, has
 
 MASTER = "mesos-master"
 SERVERS = ("m1", "m2", "m3")
@@ -194,3 +196,66 @@ def test_a_rollback_without_one_host(cli, hosts, lost, unchanged, down, is_refus
     assert ("no-spare-voter" in printed.err) == is_refused
     assert not hosts.written if is_refused else hosts.unfinished == {lost}
     assert "previous mesosctl" not in printed.out
+
+
+@pytest.fixture
+def outdated_hosts(hosts, monkeypatch):
+    """The same hosts before an upgrade. Its canaries are m1 and a1."""
+    former = steps.Former(releases={}, zookeepers={}, packages={}, obstacles=[])
+    monkeypatch.setattr(steps, "gather_former_version", Mock(return_value=former))
+    monkeypatch.setattr(steps, "list_irreversible_changes", Mock(return_value=[]))
+    return hosts
+
+
+@pytest.mark.parametrize(
+    ("key", "state"),
+    [
+        (("m1", MASTER), "inactive"),
+        (("m3", MASTER), "inactive"),
+        (("m3", MASTER), "activating"),
+        (("m3", "zookeeper"), "inactive"),
+    ],
+)
+def test_an_upgrade_is_refused_until_the_quorum_can_spare_a_voter(cli, outdated_hosts, key, state):
+    outdated_hosts.down = {key: state}
+    for options in ("", "", "--limit m2"):
+        refusal = cli(f"upgrade -y {options}", ExitCode.REFUSED).err
+        assert f"{key[0]}: {key[1]} is down" in refusal
+        assert "no-spare-voter" in refusal
+    assert not outdated_hosts.written
+
+    outdated_hosts.down = {}
+    cli("upgrade -y")
+    assert {(name, MASTER) for name in SERVERS} <= set(outdated_hosts.started)
+
+
+@pytest.mark.parametrize(
+    ("down", "unchanged", "options"),
+    [
+        pytest.param({("m3", "zookeeper"): "inactive"}, {"zookeeper"}, "", id="ZooKeeper does not restart"),
+        pytest.param({("m1", "zookeeper"): "inactive"}, set(), "", id="the canary starts its ZooKeeper"),
+        pytest.param({("m1", MASTER): "activating"}, set(), "", id="the new version repairs the canary"),
+        pytest.param({("m3", MASTER): "activating"}, set(), "--limit m3", id="only the broken master"),
+        pytest.param({("m3", MASTER): "inactive"}, set(), "--limit a1", id="only an agent"),
+        pytest.param({("m3", "marathon"): "inactive"}, set(), "", id="no voter is down"),
+        pytest.param({(name, MASTER): "inactive" for name in SERVERS}, set(), "", id="all masters are stopped"),
+    ],
+)
+def test_an_upgrade_that_costs_no_quorum_is_made(cli, outdated_hosts, down, unchanged, options):
+    outdated_hosts.down, outdated_hosts.unchanged = dict(down), unchanged
+    cli(f"upgrade -y {options}")
+    assert outdated_hosts.started
+
+
+def test_bootstrap_tries_no_canary_that_would_cost_the_quorum(cli, outdated_hosts, monkeypatch):
+    monkeypatch.setattr("mesosctl.distribution.tarball.ensure_declared", Mock())
+    declare("3.8.4", "a")
+    cli("bootstrap -y")
+    outdated_hosts.started.clear()
+    declare("3.9.3", "b")
+    for name in SERVERS:
+        has(outdated_hosts[name], releases=frozenset({(HOME, "a" * 64)}))
+    assert "Canary: m1." in cli("plan", 2).out
+
+    outdated_hosts.down = {("m3", "zookeeper"): "inactive"}
+    assert "No canary: a server is down" in cli("plan", 2).out
