@@ -1,8 +1,11 @@
 """With services that are down, an upgrade or a rollback either reaches its end or is refused before any change."""
 
+from dataclasses import replace
+from pathlib import Path
 from unittest.mock import MagicMock, Mock
 
 import pytest
+import yaml
 
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.errors import ExitCode
@@ -14,7 +17,6 @@ from mesosctl.tasks.components import list_components
 from mesosctl.tasks.status import HostStatus, RoleState, ServiceState
 from mesosctl.tasks.zookeeper.package import HOME
 from tests.helpers.toolkit import fake_hosts
-from tests.unit.operations.test_implicit_upgrade import declare, has
 
 MASTER = "mesos-master"
 SERVERS = ("m1", "m2", "m3")
@@ -249,12 +251,15 @@ def test_an_upgrade_that_costs_no_quorum_is_made(cli, outdated_hosts, down, unch
 
 def test_bootstrap_tries_no_canary_that_would_cost_the_quorum(cli, outdated_hosts, monkeypatch):
     monkeypatch.setattr("mesosctl.distribution.tarball.ensure_declared", Mock())
-    declare("3.8.4", "a")
+    inventory, installed, new = Path("inventory.yaml"), "a" * 64, "b" * 64
+    zookeeper = {"tarball": {"location": "https://example.org/zk-3.9.3.tar.gz", "sha256": installed}}
+    inventory.write_text(yaml.safe_dump(yaml.safe_load(inventory.read_text()) | {"zookeeper": zookeeper}))
     cli("bootstrap -y")
+
     outdated_hosts.started.clear()
-    declare("3.9.3", "b")
     for name in SERVERS:
-        has(outdated_hosts[name], releases=frozenset({(HOME, "a" * 64)}))
+        outdated_hosts[name].facts = replace(outdated_hosts[name].facts, releases=frozenset({(HOME, installed)}))
+    inventory.write_text(inventory.read_text().replace(installed, new))
     assert "Canary: m1." in cli("plan", 2).out
 
     outdated_hosts.down = {("m3", "zookeeper"): "inactive"}
