@@ -12,6 +12,9 @@ mount -o remount,bind,rw /sys
 mount -o remount,bind,rw /proc/sys
 mount --make-rshared /
 
+# A new network namespace inherits forwarding from this machine, whereas a server boots without it.
+echo 0 >/proc/sys/net/ipv4/ip_forward
+
 # Docker mounts these three files, which makes it impossible to replace them by rename. A host owns them.
 for file in /etc/hostname /etc/hosts /etc/resolv.conf; do
     content=$(cat "$file")
