@@ -10,6 +10,7 @@ COMMITS = {
     "0.7.0": "ae6eb365",
     "0.8.0": "c6df0233",
     "0.9.0": "547a391e",
+    "0.10.0": "2f9fec5e",
 }
 """The commit of each version, oldest first. It is also the name of the release's folder in `tests/data/formats`."""
 

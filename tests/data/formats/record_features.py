@@ -1,4 +1,4 @@
-"""Records what a cluster stores for users, secrets, jobs, the trash, the ingress and the names.
+"""Records what a cluster stores for users, secrets, jobs, the trash, the ingress, the names and a failed change.
 
 README.md says how to run it.
 """
@@ -98,6 +98,19 @@ def record(site: lab.Lab, pebble: pebbles.Pebble, folder: Path, output: Path) ->
     save(output / "features-host.json.gz", files(folder / "host"))
 
 
+def record_baseline(site: lab.Lab, folder: Path, output: Path) -> None:
+    """Apply a setting with which the agent does not start, so that the server keeps the change's baseline."""
+    inventory = yaml.safe_load((folder / "inventory.yaml").read_text())
+    inventory["mesos"] = {"agent": {"flags": {"docker_config": "file:///nowhere"}}}
+    (folder / "inventory.yaml").write_text(yaml.safe_dump(inventory))
+    failed = subprocess.run([sys.executable, "-m", "mesosctl", "bootstrap", "--yes"], cwd=folder, check=False)
+    assert failed.returncode == 1
+
+    stored = site.exec("h1", ["cat", "/var/lib/mesosctl/baseline.json"])
+    stored.check_returncode()
+    (output / "baseline.json").write_bytes(stored.stdout)
+
+
 if __name__ == "__main__":
     folder, output = Path(sys.argv[1]), Path(sys.argv[2])
     folder.mkdir(parents=True)
@@ -107,5 +120,6 @@ if __name__ == "__main__":
         gateway = ipaddress.ip_network(f"{site.hosts[0].address}/24", strict=False)[1]
         with pebbles.running(folder, 80, str(gateway)) as pebble:
             record(site, pebble, folder, output)
+            record_baseline(site, folder, output)
     finally:
         lab.down("record")

@@ -38,7 +38,8 @@ def record_releases(marathon: Marathon) -> None:
         release(name, cmd=SERVE, cpus=0.01, mem=32, constraints=constraints, healthChecks=[CHECK])
         wait_for(name, "succeeded")
 
-    release("deploying", cmd=HANG)
+    release("succeeded", mem=33)  # The first version becomes an earlier good one.
+    release("deploying", f"{POLICY}&extendTimeout=true", cmd=HANG)
     release("failed", "stableSeconds=1&patienceSeconds=1", cpus=1000)
     marathon.request("DELETE", f"/v2/deployments/{release('stopped', cpus=1000)}?force=true")
     release("rolled-back", cmd="exit 7")

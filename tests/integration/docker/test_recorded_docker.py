@@ -8,6 +8,7 @@ from mesosctl.engine.gather import gather
 from mesosctl.resources.program import PLAN
 from mesosctl.tasks.docker.daemon_state import DaemonState, read_state
 from tests.helpers.recordings import recorded
+from tests.helpers.releases import COMMITS, LAST_RELEASE
 from tests.helpers.tiers.needs import HOSTS
 from tests.integration.site_edits.docker_host import DockerHost
 
@@ -17,9 +18,13 @@ FINISHED, INTERRUPTED = "docker-host.json.gz", "docker-pending-host.json.gz"
 MIRRORS = ["https://127.0.0.9:5000"]
 REGISTRIES = ["registry.example:5000"]
 DECLARED = {"insecure-registries": REGISTRIES, "log-driver": "journald"}
+RELEASES = [
+    pytest.param(commit, marks=() if commit == COMMITS[LAST_RELEASE] else pytest.mark.slow)
+    for commit in recorded.releases(FINISHED)
+]
 
 
-@pytest.fixture(params=recorded.releases(FINISHED))
+@pytest.fixture(params=RELEASES)
 def release(request):
     return request.param
 
