@@ -14,13 +14,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.initial import GivenHost, choose_free_name, find_usual_login, make_ssh_overrides
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import Wrong
 from mesosctl.shared.host_and_port import strip_port
 from mesosctl.support.addresses import is_loopback
+from mesosctl.support.text import host_list
 from mesosctl.takeover import mesos, proxy, zookeeper
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.flags import find_flags
@@ -55,8 +56,10 @@ def draft_inventory(
     """Return the draft of the inventory, and the unsurveyed hosts that were added to it.
 
     `name` is the cluster's name, and `key_file` is the SSH key. Either is None if the operator did not give it. Raise
-    MesosctlError if no host runs ZooKeeper, Mesos or Marathon.
+    MesosctlError if no host runs ZooKeeper, Mesos or Marathon, and RefusedError if mesosctl already manages a host.
     """
+    _refuse_managed_hosts(hosts)
+
     draft = Draft()
     surveys: dict[str, Survey] = {}
     flags_by_role: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
@@ -99,6 +102,19 @@ def draft_inventory(
     _draft_settings(surveys, flags_by_role, name, draft)
     _draft_hosts_file(hosts, flags_by_role[Role.AGENT], agent_names_by_address, draft)
     return draft, unsurveyed_hosts
+
+
+def _refuse_managed_hosts(hosts: Sequence[SurveyedHost]) -> None:
+    """Refuse mesosctl's own hosts. Their files do not show which keys produced them, so a draft would be wrong."""
+    if managed := [host for host in hosts if host.survey.is_managed]:
+        name = managed[0].survey.cluster_name
+        raise RefusedError(
+            f"mesosctl already manages {f'the cluster {name}' if name else 'a cluster'} there, "
+            "and --from reads only clusters that were set up without it",
+            where=host_list([host.target.address for host in managed], 60),
+            fix="use that cluster's inventory, or restore it from a backup with `mesosctl state import FILE`. "
+            'Without either, see "The inventory is lost" in `mesosctl explain docs/recovery.md`',
+        )
 
 
 def _collect_registered_agents(hosts: Sequence[SurveyedHost]) -> dict[str, str]:

@@ -68,6 +68,10 @@ class Survey:
     """`enforcing`, `permissive`, or "" if SELinux is disabled or missing."""
     sudo_keeps_proxy: bool = False
     """Whether sudo passes the proxy's environment variables on."""
+    is_managed: bool = False
+    """Whether mesosctl already manages the host's services."""
+    cluster_name: str = ""
+    """The name of a managed host's cluster, or "" if the host has not recorded it."""
 
     def process(self, program: str) -> FoundProcess | None:
         """Return the running process of a program, or None."""
@@ -140,6 +144,8 @@ def parse_survey(answer: PrintedValues) -> Survey:
         enabled=frozenset(answer.all("enabled")),
         selinux={"1": "enforcing", "0": "permissive"}.get(answer.first("selinux"), ""),
         sudo_keeps_proxy=bool(answer.first("sudo")),
+        is_managed=bool(answer.all("managed")),
+        cluster_name=answer.first("managed"),
     )
 
 

@@ -38,6 +38,11 @@ zookeeper() {
 	tell zookeeper "$1 $_myid $(stat -L -c %U "$root$_data/version-2" 2>/dev/null || echo -)"
 }
 
+# A reset takes the services out of the manifest, but may leave the other files.
+if grep -qsE '^(enabled|started) (zookeeper|mesos-master|mesos-agent|marathon)$' "$root$S/manifest"; then
+	tell managed "$(sed -n 's/^name //p' "$root$S/cluster" 2>/dev/null)"
+fi
+
 tell hostname "$(cat "$root/proc/sys/kernel/hostname")"
 awk '/32 host LOCAL/ { print address } { address = $2 }' "$root/proc/net/fib_trie" | sort -u | grep -v '^127\.' |
 	while read -r _address; do tell address "$_address"; done

@@ -20,7 +20,7 @@ import yaml
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.setup import takeover as takeover_command
 from mesosctl.engine.scripts import TELL
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inventory.initial import parse_given_hosts
 from mesosctl.inventory.load import read_bytes
@@ -102,6 +102,18 @@ def test_the_inventory_of_a_cluster_set_up_by_hand(kind: str, tmp_path: Path) ->
         expected.write_text(text)
     assert text == expected.read_text()
     assert not read_bytes(text.encode(), tmp_path / "inventory.yaml", require_secrets=False).errors
+
+
+def test_a_cluster_of_mesosctl_is_refused_until_it_is_reset(tmp_path: Path) -> None:
+    for folder, manifest in (("installed", "enabled mesos-agent\n"), ("reset", "created /etc/wgetrc\n")):
+        state = tmp_path / folder / "h2/var/lib/mesosctl"
+        state.mkdir(parents=True)
+        (state / "cluster").write_text("name prod\n")
+        (state / "manifest").write_text(manifest)
+
+    with pytest.raises(RefusedError, match="already manages the cluster prod"):
+        described("guide", tmp_path / "installed")
+    assert "h2" in described("guide", tmp_path / "reset")[0].hosts
 
 
 def test_secrets_are_references(tmp_path: Path) -> None:
