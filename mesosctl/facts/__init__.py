@@ -43,6 +43,10 @@ class PackageFacts:
     """Installed packages that would get a newer version."""
     unforeseen: tuple[str, ...] = ()
     """New packages whose effect cannot be predicted, because the package manager's index does not list them."""
+    held: tuple[str, ...] = ()
+    """Packages that the installation must change, but that the site has put on hold with `apt-mark`."""
+    unmet_dependency: str = ""
+    """apt's first complaint about a dependency that it cannot satisfy with its present lists."""
 
 
 @frozen()

@@ -69,6 +69,18 @@ rehearse() {
 # removals MANAGER VERB NAMES: prints the packages that `install` or `remove` would remove, without NAMES themselves.
 removals() { rehearse "$@" && removed "$3"; }
 
+# blocking_holds MANAGER NAMES: prints the packages on hold that the installation of the absent packages NAMES would change.
+# Without package lists, only those among NAMES are found. For a subshell.
+blocking_holds() {
+	[ "$1" = apt ] && _holds=$(apt-mark showhold 2>/dev/null) && [ -n "$_holds" ] || return 0
+	# apt may find a way around a hold, so it is first asked to respect them.
+	rehearse apt install "$2" || rehearse apt install "--ignore-hold $2" || :
+	{
+		printf '%s\n' $2 | cut -d = -f 1
+		printf '%s\n' "$_told" | awk '$1 == "Inst" || $1 == "Remv" { print $2 }'
+	} | grep -xF -e "$_holds" | sort -u | tr '\n' ' '
+}
+
 # upgraded: prints the installed packages that the last rehearsal would upgrade.
 upgraded() {
 	printf '%s\n' "$_told" | awk '

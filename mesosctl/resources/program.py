@@ -670,7 +670,8 @@ def _(item: Account, index: int) -> str:
 def _(item: Packages, index: int) -> str:
     local = f"local_source={_q(item.local_source)}; " if item.local_source else ""
     if item.belongs_to_site:
-        return f"{_format_exports(item)}{local}site_packages {index} {_quote_words(item.manager, ' '.join(item.names))}"
+        words = _quote_words(item.manager, " ".join(item.names), _format_notified(item))
+        return f"{_format_exports(item)}{local}site_packages {index} {words}"
     words = _quote_words(item.manager, " ".join(item.names), " ".join(item.may_remove), _format_notified(item))
     return f"{_format_exports(item)}{local}packages {index} {words}"
 

@@ -85,6 +85,19 @@ is_settled() {
 		[ ! -L "/etc/systemd/system/$1.service" ] && [ ! -L "/run/systemd/system/$1.service" ] && ! may_restart "$1" 0
 }
 
+# find_masked_companions NAME: sets masked_companions, the masked units that come with a service and that it needs to
+# start. Follows `unit`. A unit that is not loaded cannot tell what it needs, so all of them count then.
+find_masked_companions() {
+	_companions=$1.socket
+	[ "$1" != docker ] || _companions="$_companions containerd.service"
+	for _unit in $_companions; do
+		[ -c "/etc/systemd/system/$_unit" ] || [ -c "/run/systemd/system/$_unit" ] || continue
+		if [ -z "$loaded" ] || systemctl show -p Requires -p Wants -p BindsTo "$1.service" | grep -qwF "$_unit"; then
+			masked_companions="$masked_companions $_unit"
+		fi
+	done
+}
+
 # note_drop_ins INDEX NAME: names the drop-ins that override a unit of mesosctl. They stay: they are the administrator's.
 note_drop_ins() {
 	[ "$2" != docker ] || return 0
@@ -108,11 +121,13 @@ service() {
 	if is_settled "$2"; then loaded=1 masked= active=1 exiting= enabled=1 stale=; else unit "$2" "$3"; fi
 	note_drop_ins "$1" "$2"
 	[ -z "$exiting" ] || say "$1" note "$2 has exited, and systemd is starting it again; if that repeats, run mesosctl doctor"
-	_unmask=
-	[ -z "$masked" ] || _unmask=unmask
+	_unmask= masked_companions=
+	[ -n "$active" ] || [ "$6" = 1 ] || find_masked_companions "$2"
+	[ -z "$masked_companions" ] || say "$1" note "mesosctl unmasks what $2 needs to start (${masked_companions# })"
+	[ -z "$masked$masked_companions" ] || _unmask=unmask
 	_others=
 	[ -n "$active" ] || [ "${12}" = 0 ] || _others=$(strangers "$2" "${12}" | awk '{ printf " %s", $1 }')
-	if [ -z "$loaded" ] && [ "$w" = 1 ] && [ "$3" = systemd ] && [ "$6" = 0 ]; then
+	if { [ -z "$loaded" ] || [ -n "$_unmask" ]; } && [ "$w" = 1 ] && [ "$3" = systemd ] && [ "$6" = 0 ]; then
 		load_unit "$@"
 		unit "$2" "$3"
 	fi

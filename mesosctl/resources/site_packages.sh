@@ -28,7 +28,7 @@ inspect_site_packages() {
 	done
 }
 
-# site_packages INDEX MANAGER NAMES: installs and protects the packages, and removes no other.
+# site_packages INDEX MANAGER NAMES NOTIFY: installs and protects the packages, and removes no other.
 site_packages() {
 	inspect_site_packages "$2" "$3"
 	if [ -z "$lacking$unmarked" ]; then say "$1" ok; return; fi

@@ -52,7 +52,9 @@ def announce_upgrades(run: Run) -> None:
         packages, notes = run.facts[host.name].packages, run.report.hosts[host.name].notes
         if packages.upgraded:
             notes.append(f"the installation will also upgrade {', '.join(packages.upgraded)}")
-        if packages.unforeseen:
+        if packages.unmet_dependency:
+            notes.append(f"the installation may fail, because apt reports: {packages.unmet_dependency}")
+        elif packages.unforeseen:
             notes.append(
                 f"whether {', '.join(packages.unforeseen)} would replace or upgrade other packages is unknown until "
                 "the package lists are downloaded; bootstrap removes none"
@@ -86,6 +88,8 @@ def parse_answer(answer: PrintedValues) -> PackageFacts:
         removed_for=tuple(answer.first("removed_for").split()),
         upgraded=tuple(answer.first("upgraded").split()),
         unforeseen=tuple(answer.first("unforeseen").split()),
+        held=tuple(sorted({name for names in answer.all("held") for name in names.split()})),
+        unmet_dependency=answer.first("unmet"),
     )
 
 

@@ -136,6 +136,13 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "package-held",
+        meaning="The installation would fail, because it must install, upgrade or remove a package that is on hold.",
+        advice="Release the package with `apt-mark unhold`, or change `docker.source` or `java.package`. mesosctl "
+        "never overrides a hold, not even with `--accept package-held`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "port-foreign",
         meaning="A service could not start, because another program already listens on its port.",
         advice="Stop that program, or choose another port in the inventory. For ports 80 and 443, you can also take "

@@ -100,6 +100,12 @@ is_untouched() {
 		[ ! -d "/etc/systemd/system/$1.service.d" ] && [ ! -d "/run/systemd/system/$1.service.d" ]
 }
 
+# was_started_by_package NAME: whether a unit has come up since this program began to install packages, as on Debian.
+was_started_by_package() {
+	case "${units_before-} " in " " | *":$1.service "*) return 1 ;; esac
+	is_invoked "$1"
+}
+
 # apply_service ARGUMENTS…: those of `service`. Carries out _enable and _do, and waits until the service is ready.
 apply_service() {
 	[ -z "$_what" ] || say "$1" begin
@@ -129,6 +135,10 @@ apply_service() {
 	fi
 	[ ! -e "$S/dirty/$2" ] || rm -f "$S/dirty/$2"
 	forget "$1" "restarting $2"
+	if [ -z "$_what" ] && [ "$6" = 0 ] && was_started_by_package "$2"; then
+		_what=start
+		say "$1" does start
+	fi
 	if [ -n "$_what" ]; then say "$1" changed "$_what"; else say "$1" ok; fi
 }
 
@@ -149,9 +159,10 @@ remove_service() {
 	say "$1" changed "$_what"
 }
 
-# load_unit INDEX NAME: makes systemd read a new unit, or a masked one if _unmask is set.
+# load_unit INDEX NAME: makes systemd read a new unit, or a masked one and its companions if _unmask is set.
 load_unit() {
-	[ -z "$_unmask" ] || _out=$(exec 2>&1; systemctl unmask "$2.service" && systemctl unmask --runtime "$2.service") ||
+	_units=$2.service$masked_companions
+	[ -z "$_unmask" ] || _out=$(exec 2>&1; systemctl unmask $_units && systemctl unmask --runtime $_units) ||
 		fail "$1" "cannot unmask" "$_out"
 	systemctl daemon-reload
 }

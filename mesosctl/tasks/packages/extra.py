@@ -22,9 +22,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # A package manager resolves all names before it installs any, so a new repository needs an earlier transaction.
     repositories = list_repository_packages(cluster, host)
     others = tuple(name for name in names if name not in repositories)
+    # Unlike dnf, apt reads a new repository only when it is told to.
+    outdated = ("apt-lists",) if facts.package_manager == "apt" else ()
+    transactions = [*(((name,), outdated) for name in repositories), (others, ())]
     return [
-        Packages(names=transaction, manager=facts.package_manager, proxy=proxy, belongs_to_site=True)
-        for transaction in (*((name,) for name in repositories), others)
+        Packages(names=transaction, manager=facts.package_manager, proxy=proxy, belongs_to_site=True, notify=notify)
+        for transaction, notify in transactions
         if transaction
     ]
 

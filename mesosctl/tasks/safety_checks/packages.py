@@ -1,4 +1,4 @@
-"""The safety check that installing OS packages does not remove other software from a host.
+"""The safety check that installing OS packages removes no other software from a host, and changes none on hold.
 
 While facts are gathered, each host's package manager simulates the installation. If it would remove conflicting
 packages, the run is refused. The refusal's id lists those packages, so the operator's `--accept` allows removing
@@ -16,6 +16,28 @@ from mesosctl.problems import Problem
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    yield from _refuse_holds(cluster, facts)
+    yield from _refuse_removals(cluster, facts)
+
+
+def _refuse_holds(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal for each set of held packages. It may be accepted, because newer lists may avoid the holds."""
+    hosts_by_holds: dict[tuple[str, ...], list[str]] = {}
+    for host in cluster.hosts:
+        if host.name in facts and (held := facts[host.name].packages.held):
+            hosts_by_holds.setdefault(held, []).append(host.name)
+
+    for held, names in hosts_by_holds.items():
+        yield Problem(
+            "package-held",
+            tuple(names),
+            f"the installation must change packages that are on hold: {', '.join(held)}",
+            f"run `apt-mark unhold {' '.join(held)}` there, or select other software in the inventory",
+            may_be_accepted=True,
+        )
+
+
+def _refuse_removals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each set of packages that would be removed, shared by the hosts that it applies to."""
     hosts_by_packages: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:

@@ -502,6 +502,24 @@ def test_a_service_that_would_not_start_at_boot_is_repaired(box: Box) -> None:
         box.sh("systemctl daemon-reload")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("needs_socket", [True, False])
+def test_a_masked_socket_is_unmasked_only_if_its_service_needs_it(box: Box, needs_socket: bool) -> None:
+    requirement = "[Unit]\nRequires=testd.socket\n" if needs_socket else ""
+    units = [
+        File(path="/lib/systemd/system/testd.service", content=requirement + UNIT),
+        File(path="/lib/systemd/system/testd.socket", content="[Socket]\nListenStream=/run/testd.sock\n"),
+    ]
+    try:
+        box.run(units, APPLY)
+        box.sh("systemctl enable testd; systemctl mask testd.socket")
+        messages = [box.run([Service(name="testd")], mode).results[0].message for mode in (PLAN, APPLY)]
+        assert messages == ["unmask and start" if needs_socket else "start"] * 2
+    finally:
+        box.sh("systemctl unmask testd.socket; systemctl disable --now testd.socket testd")
+        box.sh("rm /lib/systemd/system/testd.*; systemctl daemon-reload")
+
+
 def test_a_drop_in_is_named_and_kept(box: Box) -> None:
     folder = "/etc/systemd/system/testd.service.d"
     try:
@@ -732,6 +750,32 @@ def test_an_installation_removes_only_what_it_may(box: Box, source: None) -> Non
     assert box.sh(f"{STATUS} theirs") == "installed"
     assert box.statuses([accepted], APPLY) == ["changed"]
     assert box.sh(f"{STATUS} ours") == "installed"
+
+
+@pytest.mark.slow
+@ONE_SHELL
+def test_only_the_holds_that_prevent_an_installation_are_reported(box: Box, source: None) -> None:
+    box.sh("apt-mark hold ours theirs")
+    try:
+        for name in ("ours", "needy"):
+            assert "'apt-mark unhold ours'" in box.run([listed(name)], APPLY).results[0].message
+        assert box.statuses([listed("other")], APPLY) == ["changed"]
+    finally:
+        box.sh("apt-mark unhold ours theirs")
+
+
+@pytest.mark.slow
+@ONE_SHELL
+def test_the_repository_that_a_package_adds_is_read_before_the_next_installation(box: Box, source: None) -> None:
+    box.sh("""
+        cd /srv/t/packages && mkdir ../company && sed -i 's/^Version: 1/Version: 2/' ours/DEBIAN/control
+        dpkg-deb -b ours ../company/ours.deb && cd ../company
+        { cat ../packages/ours/DEBIAN/control; echo Filename: ./ours.deb; echo Size: $(stat -c %s ours.deb)
+          echo SHA256: $(sha256sum <ours.deb | cut -d ' ' -f 1); } >Packages
+        echo 'deb [trusted=yes] file:/srv/t/company ./' >/etc/apt/sources.list.d/company.list
+    """)
+    box.statuses([dataclasses.replace(listed("other"), notify=("apt-lists",)), listed("ours")], APPLY)
+    assert box.sh("dpkg-query -W ours").split() == ["ours", "2"]
 
 
 DISC_AND_DEAD_SOURCES = """

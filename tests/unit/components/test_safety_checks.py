@@ -54,6 +54,14 @@ def test_maven_settings_that_cannot_be_merged() -> None:
     assert [(refusal.id, refusal.where) for refusal in found] == [("maven-settings", "z1")]
 
 
+def test_packages_on_hold() -> None:
+    hosts = [Host(name=name, address=f"10.0.0.{number}", roles=AGENT) for number, name in enumerate("abc", 1)]
+    held = replace(NEW, packages=PackageFacts(held=("containerd", "docker.io")))
+    (refusal,) = safety_checks.find_refusals(cluster(hosts), {"a": held, "b": NEW, "c": held})
+    assert (refusal.id, refusal.where) == ("package-held", "a, c")
+    assert "apt-mark unhold containerd docker.io" in refusal.fix
+
+
 def test_packages_that_would_be_removed() -> None:
     hosts = [Host(name=name, address=f"10.0.0.{number}", roles=AGENT) for number, name in enumerate("abc", 1)]
     found = PackageFacts(removed=("containerd.io", "docker-ce"), removed_for=("docker.io",))
