@@ -23,6 +23,10 @@ class SerialListener:
         too.
         """
 
+    def new_hosts_found(self, hosts: frozenset[str]) -> None:
+        with self.turn:
+            self._listener.new_hosts_found(hosts)
+
     def stages_numbered(self, numbers: StageNumbers) -> None:
         with self.turn:
             self._listener.stages_numbered(numbers)

@@ -386,6 +386,11 @@ class Run:
             return False
         return self._lock.possibly_locked.keys() <= self.report.hosts.keys()
 
+    def announce_new_hosts(self) -> None:
+        """Tell the listener which hosts are new. A host that is taken over with its running Mesos is not."""
+        new = (name for name, facts in self.facts.items() if facts.is_new_host and not facts.mesos.foreign_services)
+        self._listener.new_hosts_found(frozenset(new))
+
     def announce_stages(self, numbers: StageNumbers) -> None:
         """Tell the listener which stages will run."""
         self._listener.stages_numbered(numbers)

@@ -74,7 +74,7 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     if not (is_first_run and lacks_edition):
         return ""
 
-    announcement = f"the cluster has edition {number} of the defaults"
+    reason = "so that the cluster keeps today's default settings when you upgrade mesosctl"
     with lock_state_folder(ClusterState(cluster.state_dir)):
         try:
             before = edit.read(cluster.path)
@@ -83,5 +83,5 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
                 return ""
             edit.write(cluster.path, after)
         except (OSError, MesosctlError):
-            return f"{announcement}. Add `defaults: {number}` to {cluster.path}, which could not be written"
-    return f"{announcement}; {cluster.path.name} now says so. Commit that line"
+            return f"{cluster.path} could not be written. Add `defaults: {number}` to it, {reason}"
+    return f"added `defaults: {number}` to {cluster.path.name}, {reason}"

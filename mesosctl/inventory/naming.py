@@ -50,7 +50,7 @@ def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
             write_private(state.members, "".join(f"{server}\n" for server in sorted(servers)))
 
     return (
-        f"the cluster is named {cluster.name}; {cluster.path.name} now says so. Commit that line"
+        f"the cluster is named {cluster.name}. Keep the new `name` line in {cluster.path.name}, which identifies it"
         if name_in_file is None
         else ""
     )

@@ -206,6 +206,9 @@ class StageNumbers:
 class ReportListener(Protocol):
     """Receives the progress of a run as it happens. The calls come from the worker threads, but only one at a time."""
 
+    def new_hosts_found(self, hosts: frozenset[str]) -> None:
+        """Called before the first change of a run that installs the cluster's software on new hosts."""
+
     def stages_numbered(self, numbers: StageNumbers) -> None: ...
 
     def stage_started(self, stage: str, hosts: list[str]) -> None: ...
@@ -222,6 +225,8 @@ class ReportListener(Protocol):
 
 class SilentListener:
     """A listener that does nothing, for callers who need only the report."""
+
+    def new_hosts_found(self, hosts: frozenset[str]) -> None: ...
 
     def stages_numbered(self, numbers: StageNumbers) -> None: ...
 

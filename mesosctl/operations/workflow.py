@@ -86,10 +86,13 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
         for name in inputs.survey.may_disable_overrides & run.facts.keys():
             run.facts[name] = allow_disabling(run.facts[name])
 
+        components = _list_installed_components(steps, mode)
+        if mode.write and "mesos_package" in components:
+            run.announce_new_hosts()
+
         # The hosts of ZooKeeper and the masters keep a record of the cluster's hosts and settings. Update that record
         # before any other change. A colleague with an older inventory then learns of the changes even if this run is
         # interrupted, and does not undo the changes by accident.
-        components = _list_installed_components(steps, mode)
         prepared_cluster = record.store_next_revision(run, prepared_cluster, facts, components, mode)
 
         if inputs.bundle and not mode.revert:

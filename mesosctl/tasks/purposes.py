@@ -100,3 +100,22 @@ PURPOSE_BY_COMPONENT = {
     "monitoring_service": _describe_configuration("monitoring"),
     "firewall_cleanup": _FIREWALL,
 }
+
+OUTCOME_BY_STAGE = {
+    "record": "stored the list of the cluster's hosts",
+    "bundle": "uploaded the bundle",
+    "access": "set up SSH access",
+    "prepare": "applied the system settings",
+    "packages": "installed the software",
+    "configure": "wrote the cluster's configuration",
+    "zookeeper": "set up ZooKeeper",
+    "masters": "set up the Mesos master",
+    "names": "set up service discovery",
+    "agents": "set up the Mesos agent",
+    "marathons": "set up Marathon",
+    "ingress": "set up the ingress",
+    "monitoring": "set up monitoring",
+    "cleanup": "removed obsolete firewall rules",
+    "images": "loaded the bundle's Docker images",
+}
+"""What each stage has done to a new host. The progress display prints this instead of the stage's changes."""

@@ -37,7 +37,7 @@ def watch(
         from mesosctl.cli.output.live import Board, draw_live
 
         board = Board(title, hosts, [stage.name for stage in stages])
-        with draw_live(board, stream):
+        with draw_live(board, stream, prints_stages=not uses_stderr):
             yield board
     elif uses_stderr:
         yield SilentListener()

@@ -16,6 +16,8 @@ from mesosctl.support.text import host_list
 
 MAX_OTHER_MESSAGES = 3
 """The number of differently worded messages that are quoted below a group's example."""
+_ERROR_LINE = re.compile(r"(E|Error|Problem( \d+)?): +\S|dpkg: error")
+"""Matches a line in which apt, dpkg or dnf says what went wrong."""
 
 
 @dataclass(slots=True)
@@ -67,7 +69,7 @@ def format_differences(group: FailureGroup) -> Iterator[str]:
 
     _, *other_wordings = hosts_by_wording.values()
     for hosts in other_wordings[:MAX_OTHER_MESSAGES]:
-        yield f"{host_list(hosts, 40)}: {get_first_line(group.failures[hosts[0]])}"
+        yield f"{host_list(hosts, 40)}: {summarize_failure(group.failures[hosts[0]])}"
     yield f"The example is from {group.hosts[0]}. Add -v to see each host's own message."
 
 
@@ -82,6 +84,15 @@ def format_failures(failures: Mapping[str, HostFailure], *, verbose: bool, conse
         yield from (f"  {line}" for line in format_differences(group))
         if failure.fix:
             yield f"  → {failure.fix}"
+
+
+def summarize_failure(failure: HostFailure) -> str:
+    """Return a failure in one line. If its first line only introduces a command's output, add the reason from there."""
+    first_line = get_first_line(failure)
+    output = [line.strip() for line in failure.message.splitlines()[1:] if line.strip()]
+    if not (first_line.endswith(":") and output):
+        return first_line
+    return f"{first_line} {next(filter(_ERROR_LINE.match, output), output[-1])}"
 
 
 def get_first_line(failure: HostFailure) -> str:

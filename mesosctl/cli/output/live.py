@@ -10,7 +10,7 @@ that have been busy longest are listed below it.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from typing import TextIO
@@ -22,6 +22,8 @@ from rich.table import Table
 from rich.text import Text
 
 from mesosctl.cli import keyboard
+from mesosctl.cli.output.failures import summarize_failure
+from mesosctl.cli.output.new_hosts import StageTally
 from mesosctl.cli.output.phrases import format_stage_position
 from mesosctl.model.report import HostFailure, Result, StageNumbers, Status
 
@@ -74,6 +76,18 @@ class Board:
         """Which of the planned stages is running, such as `stage 4 of 10`."""
         self._numbers = StageNumbers({})
         self.rows = {host: HostRow() for host in hosts}
+        self.print_line: Callable[[str], None] | None = None
+        """Prints a line above the table, where it stays after the table is erased."""
+        self._new_hosts: frozenset[str] = frozenset()
+        self._tally = StageTally()
+
+    def new_hosts_found(self, hosts: frozenset[str]) -> None:
+        self._new_hosts = hosts
+
+    def end_stage(self) -> None:
+        """Print what the current stage has done to new hosts."""
+        if self.print_line and (line := self._tally.format_line(list(self.rows))):
+            self.print_line(line)
 
     def stages_numbered(self, numbers: StageNumbers) -> None:
         """Keep only the columns of the stages that have begun or will run."""
@@ -85,6 +99,10 @@ class Board:
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         """Update the position. If the stage was not planned, insert its column after those that have begun."""
+        if stage != self._tally.stage:
+            self.end_stage()
+            self._tally = StageTally(stage, format_stage_position(stage, self._numbers), self._new_hosts)
+
         self.position = format_stage_position(stage, self._numbers) or self.position
         if stage not in self.stages:
             position = len(self._list_begun_stages())
@@ -102,6 +120,7 @@ class Board:
         """Record the result of a host's work on one file, package or service."""
         row = self.rows[host]
         row.step = ""
+        self._tally.add_result(host, result)
         if result.status in (Status.CHANGED, Status.PENDING):
             row.cells.setdefault(stage, Cell(time.monotonic())).changes += 1
 
@@ -111,17 +130,21 @@ class Board:
         cell = row.cells.setdefault(stage, Cell(time.monotonic()))
         cell.done, cell.failed = True, failure is not None
         row.failure = failure or row.failure
+        self._tally.finish_host(host, failure)
 
 
 @contextmanager
-def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
+def draw_live(board: Board, stream: TextIO, *, prints_stages: bool = False) -> Iterator[None]:
     """Draw the board on a terminal during the `with` block, and erase the table afterwards.
 
-    The table is also hidden while the user is being asked for a password.
+    The table is also hidden while the user is being asked for a password. With `prints_stages`, each stage on new
+    hosts leaves a line on the screen.
     """
     console = Console(file=stream)
     view = LiveView(board, console)
     active_table = ExitStack()
+    if prints_stages:
+        board.print_line = lambda line: console.print(Text(line))
 
     def show() -> None:
         # Create a new Live each time. A restarted Live would first erase as many lines as it had drawn before, and
@@ -137,7 +160,10 @@ def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
 
     with active_table, keyboard.pause_during_prompts(hide_temporarily):
         show()
-        yield
+        try:
+            yield
+        finally:
+            board.end_stage()
 
 
 class LiveView:
@@ -266,7 +292,7 @@ def _make_table() -> Table:
 def _draw_activity(row: HostRow) -> Text:
     """Return the last column of a host's row: the host's failure, or else its current step and the step's duration."""
     if row.failure:
-        return Text(f"{row.failure.cause}: {row.failure.message}".partition("\n")[0], style="red")
+        return Text(f"{row.failure.cause}: {summarize_failure(row.failure)}", style="red")
     if row.step:
         return Text(f"{format_clock(time.monotonic() - row.step_begun)}  {row.step}", style="cyan")
     return Text()

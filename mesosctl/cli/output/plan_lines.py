@@ -27,8 +27,6 @@ class PlanLine:
     """The texts of those details that may overwrite or remove something."""
     briefs: list[Brief] = field(default_factory=list)
     """The short form of each subject. A line without them is never shortened."""
-    varies_by_host: bool = False
-    """Whether some subjects apply to only some of the hosts."""
 
     @property
     def text(self) -> str:
@@ -40,8 +38,7 @@ class PlanLine:
 
     def format_hosts(self, report: Report) -> str:
         """Return where the line applies, such as `on h1-h3`."""
-        on_hosts = format_on_hosts([name for name in report.hosts if name in self.hosts], len(report.hosts))
-        return f"{on_hosts}, where needed" if self.varies_by_host else on_hosts
+        return format_on_hosts([name for name in report.hosts if name in self.hosts], len(report.hosts))
 
 
 def collect_sections(
@@ -162,9 +159,9 @@ def _join_lines(lines: Iterable[PlanLine]) -> list[PlanLine]:
 
 
 def condense_lines(lines: Iterable[PlanLine]) -> list[PlanLine]:
-    """Merge the routine lines of a section that have the same brief phrase. All other lines stay as they are."""
+    """Merge the routine lines of a section that have the same brief phrase and hosts. Other lines stay as they are."""
     condensed: list[PlanLine] = []
-    merged_by_phrase: dict[str, PlanLine] = {}
+    line_by_brief: dict[Brief, PlanLine] = {}
     for line in lines:
         if not line.is_routine:
             condensed.append(line)
@@ -173,13 +170,8 @@ def condense_lines(lines: Iterable[PlanLine]) -> list[PlanLine]:
         for brief in line.briefs:
             if brief == UNMENTIONED:
                 continue
-            if brief.phrase not in merged_by_phrase:
-                merged_by_phrase[brief.phrase] = PlanLine(brief.phrase, hosts=set(line.hosts))
-                condensed.append(merged_by_phrase[brief.phrase])
-
-            merged = merged_by_phrase[brief.phrase]
-            merged.varies_by_host |= merged.hosts != line.hosts
-            merged.hosts |= line.hosts
-            if brief.subject not in merged.subjects:
-                merged.subjects.append(brief.subject)
-    return condensed
+            if brief not in line_by_brief:
+                line_by_brief[brief] = PlanLine(brief.phrase, [brief.subject])
+                condensed.append(line_by_brief[brief])
+            line_by_brief[brief].hosts |= line.hosts
+    return _join_lines(condensed)

@@ -80,7 +80,7 @@ def _format_sections(sections: Sections, report: Report, *, condenses: bool, wit
 def _format_line(line: PlanLine, report: Report, *, condenses: bool) -> str:
     where = line.format_hosts(report)
     if condenses and _format_scope(report) and len(line.hosts) == len(report.hosts):
-        where = "where needed" if line.varies_by_host else ""
+        where = ""
 
     text = click.style(line.text, fg="yellow")
     return f"{text} {click.style(where, fg='bright_black')}" if where else text

@@ -18,7 +18,8 @@ from dataclasses import replace
 import click
 
 from mesosctl.cli.output.changes import CHANGE_STATUSES, STATUS_COLOURS, format_stage_heading
-from mesosctl.cli.output.failures import classify_failure, get_first_line
+from mesosctl.cli.output.failures import classify_failure, summarize_failure
+from mesosctl.cli.output.new_hosts import StageTally
 from mesosctl.cli.output.phrases import describe_change, format_on_hosts, format_stage_position, get_added_kind
 from mesosctl.cli.screen import echo, wrap_message
 from mesosctl.engine.run import FACTS_STAGE
@@ -32,6 +33,8 @@ from mesosctl.tasks import STAGES, Stage
 TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in (*STAGES, CONFIRM)}}
 SLOW_STEP_SECONDS = 5.0
 """A resource that takes longer than this many seconds gets a line, so that the log shows the cause of the wait."""
+SLOW_FIRST_STEP_SECONDS = 30.0
+"""The same for a new host, where many steps take a while."""
 MIN_FILES_TO_COUNT = 3
 """If at least this many files are new in one directory, they are counted instead of listed."""
 
@@ -51,12 +54,16 @@ class StageLog:
 
     Slow steps, and the first failure of each kind, are printed immediately. A step is a host's work on one resource,
     such as installing a package. Only steps that may take long are reported to `resource_started`.
+
+    New hosts get one line for the whole stage instead of their changes.
     """
 
     def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
         self._titles = TITLES | collect_stage_titles(stages)
         self._numbers = StageNumbers({})
         self._hosts = hosts
+        self._new_hosts: frozenset[str] = frozenset()
+        self._tally = StageTally()
         self._stage = ""
         self._has_heading = False
         self._has_results = False
@@ -70,6 +77,9 @@ class StageLog:
         """For each step that is in progress on some host, the timer that will report the step as slow."""
         self._print_lock = threading.Lock()
 
+    def new_hosts_found(self, hosts: frozenset[str]) -> None:
+        self._new_hosts = hosts
+
     def stages_numbered(self, numbers: StageNumbers) -> None:
         self._numbers = numbers
 
@@ -79,6 +89,7 @@ class StageLog:
         if stage != self._stage:
             self.close()
             self._stage, self._has_heading, self._has_results = stage, False, False
+            self._tally = StageTally(stage, format_stage_position(stage, self._numbers), self._new_hosts)
 
     def host_started(self, host: str, stage: str) -> None: ...
 
@@ -86,7 +97,8 @@ class StageLog:
         self._end_step(host)
         self._step_by_host[host] = resource
         if resource not in self._timers:
-            timer = threading.Timer(SLOW_STEP_SECONDS, self._report_slow, args=[resource])
+            seconds = SLOW_FIRST_STEP_SECONDS if host in self._tally.hosts else SLOW_STEP_SECONDS
+            timer = threading.Timer(seconds, self._report_slow, args=[resource])
             self._timers[resource] = timer
             timer.daemon = True
             timer.start()
@@ -95,11 +107,14 @@ class StageLog:
         self.stage_started(stage, [host])
         self._end_step(host)
         self._has_results = True
-        if result.status in CHANGE_STATUSES:
+        if host in self._tally.hosts:
+            self._tally.add_result(host, result)
+        elif result.status in CHANGE_STATUSES:
             self._changes.setdefault(replace(result, diff=""), set()).add(host)
 
     def host_finished(self, host: str, stage: str, failure: HostFailure | None) -> None:
         self._end_step(host)
+        self._tally.finish_host(host, failure)
         if not failure:
             return
 
@@ -108,7 +123,7 @@ class StageLog:
         hosts.append(host)
         if len(hosts) == 1:
             # The rest of the message, such as an excerpt from a log, is part of the command's summary.
-            self._print(_format_failure(host, stage, replace(failure, message=get_first_line(failure))))
+            self._print(_format_failure(host, stage, replace(failure, message=summarize_failure(failure))))
 
     def close(self) -> None:
         """Finish the current stage: cancel its timers, and print its changes and the repeated failures."""
@@ -124,8 +139,10 @@ class StageLog:
                 outcome = "interrupted" if cause == "interrupted" else _colour_status(Status.FAILED)
                 self._print(f"{outcome} like {first} {self._format_hosts(set(others))}")
 
-        # A silent stage would leave a gap in the numbers.
-        if self._has_results and not self._has_heading and format_stage_position(self._stage, self._numbers):
+        if line := self._tally.format_line(self._hosts):
+            log_line(wrap_message(line))
+        elif self._has_results and not self._has_heading and format_stage_position(self._stage, self._numbers):
+            # A silent stage would leave a gap in the numbers.
             self._has_heading = True
             log_line(wrap_message(f"{self._format_heading()}: nothing to do"))
 
@@ -143,7 +160,11 @@ class StageLog:
     def _report_slow(self, step: str) -> None:
         """Print which hosts are still in a step. This runs in the timer's thread."""
         if hosts := {host for host, current in self._step_by_host.copy().items() if current == step}:
-            self._print(f"in progress {self._format_hosts(hosts)}: {step} …")
+            line = f"in progress {self._format_hosts(hosts)}: {step} …"
+            if hosts.issubset(self._tally.hosts):
+                log_line(wrap_message(self._tally.label(line)))
+            else:
+                self._print(line)
 
     def _format_hosts(self, hosts: set[str]) -> str:
         return format_on_hosts([host for host in self._hosts if host in hosts], len(self._hosts))
@@ -188,6 +209,8 @@ class VerboseLog:
         self._begun: dict[str, float] = {}
         self._counts: dict[str, dict[Status, int]] = {}
         self._stage = ""
+
+    def new_hosts_found(self, hosts: frozenset[str]) -> None: ...
 
     def stages_numbered(self, numbers: StageNumbers) -> None:
         self._numbers = numbers

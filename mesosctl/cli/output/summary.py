@@ -26,7 +26,7 @@ import click
 
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output.achievements import format_achievements
-from mesosctl.cli.output.failures import FailureGroup, format_differences, get_first_line, group_failures
+from mesosctl.cli.output.failures import FailureGroup, format_differences, group_failures, summarize_failure
 from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
@@ -189,7 +189,7 @@ def _format_failures_briefly(report: Report, width: int) -> list[str]:
     groups = group_failures(_list_failed_hosts(report))
     lines = [""] if groups else []
     for group in groups:
-        lines.append(_format_group_heading(group, width) + get_first_line(group.example))
+        lines.append(_format_group_heading(group, width) + summarize_failure(group.example))
         lines += [f"  → {line}" for line in group.example.fix.splitlines()]
     return lines
 

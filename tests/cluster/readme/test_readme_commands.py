@@ -107,7 +107,7 @@ def install(desk: Desk) -> None:
     Desk(desk.folder, {**desk.environment, "HOME": str(Path.home())}).type(INSTALL)
 
 
-def bootstrap_and_start(desk: Desk, site: Site, max_log_lines: int = 100) -> None:
+def bootstrap_and_start(desk: Desk, site: Site) -> None:
     screen = desk.type(BOOTSTRAP)
     assert f"Are these {len(site.lab.hosts)} fingerprints correct?" in screen
     for said in ("Preflight checks of 5 new hosts passed.", "5 hosts changed"):
@@ -115,7 +115,7 @@ def bootstrap_and_start(desk: Desk, site: Site, max_log_lines: int = 100) -> Non
 
     # Only slow steps are reported as in progress, so the number of those lines depends on the machine.
     log = [line for line in screen.partition("Make these changes?")[2].splitlines() if "in progress on" not in line]
-    assert len(log) <= max_log_lines
+    assert len(log) <= 60
     assert re.search(r"status \S+: green", desk.type(START))
 
 
@@ -239,7 +239,7 @@ def test_the_same_file_works_on_the_rhel_family(site: Site, desk: Desk, tmp_path
             + "selinux: disabled\n"
         )
         # These hosts also get Docker's repository, ZooKeeper's tarball and a setting for SELinux.
-        bootstrap_and_start(desk, site, max_log_lines=110)
+        bootstrap_and_start(desk, site)
         assert mirrors.way("/rocky/") == "proxy"
         verify(desk, site)
         run_nginx(desk, site)

@@ -150,10 +150,7 @@ def test_ctrl_c_stops_cleanly_and_the_next_run_completes(site: Site) -> None:
     site.sh(f"mkdir -p {SLOW.rpartition('/')[0]}; printf '{slow}' >{SLOW}")
     try:
         process = site.start("bootstrap", "--yes", stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        assert process.stdout
-        for line in process.stdout:
-            if "in progress on h1: service zookeeper" in line:
-                break
+        site.sh("timeout 240 sh -c 'until systemctl show -p SubState zookeeper | grep -q start-pre; do sleep 1; done'")
         process.send_signal(signal.SIGINT)
         screen, errors = process.communicate(timeout=120)
         assert process.returncode == ExitCode.INTERRUPTED

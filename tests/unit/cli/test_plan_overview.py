@@ -86,7 +86,8 @@ def test_a_long_plan_merges_routine_lines_and_keeps_all_others():
     ]
     assert show(plan_host("h1", shared + first), plan_host("h2", shared)) == [
         "Cluster configuration",
-        "  configure a, b where needed",
+        "  configure a",
+        "  configure b on h1",
         "  configure theirs on h1",
         "    change /theirs on h1",
         "  remove old on h1",

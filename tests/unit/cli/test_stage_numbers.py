@@ -10,7 +10,7 @@ __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
 
 def assert_counts_once(screen, *, has_total):
-    positions = re.findall(r", stage (\d+)(?: of (\d+))?", screen)
+    positions = re.findall(r"(?:, s|\bS)tage (\d+)(?: of (\d+))?", screen)
     assert len(positions) > 1
     assert [int(number) for number, _ in positions] == list(range(1, len(positions) + 1))
     assert {int(total) for _, total in positions if total} == ({len(positions)} if has_total else set())
@@ -20,7 +20,7 @@ def test_a_single_run_ends_at_its_total(mesosctl):
     for line in ("bootstrap -y", "bootstrap -y", "bootstrap -y -v", "stop-cluster -y", "reset --yes-really demo"):
         screen = mesosctl(line).out
         assert_counts_once(screen, has_total=True)
-        assert "stage 1 of" in screen
+        assert "stage 1 of" in screen.lower()
 
 
 @pytest.mark.parametrize(("line", "has_total"), [("secure --rotate -y", False), ("remove a1 -y", True)])

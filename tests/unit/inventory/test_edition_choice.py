@@ -48,7 +48,7 @@ def test_a_new_cluster_gets_the_latest_edition_and_a_dry_run_writes_nothing(team
     assert "live-restore in /etc/docker/daemon.json" in team.anna.run("plan", 2).text
     assert team.anna.inventory.read_text() == OPEN
 
-    assert "the cluster has edition 3 of the defaults" in team.anna.run("bootstrap -y").text
+    assert "added `defaults: 3` to" in team.anna.run("bootstrap -y").text
     assert team.anna.inventory.read_text().splitlines()[1].startswith("defaults: 3  #")
     assert edition_of(team) == 3
     team.anna.run("plan")
