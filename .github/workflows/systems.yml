@@ -27,8 +27,8 @@ jobs:
           - {runner: ubuntu-24.04, python: "3.14"}
           - {runner: ubuntu-24.04, python: "3.15"}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         if: matrix.python
         with:
           python-version: ${{ matrix.python }}
@@ -50,7 +50,7 @@ jobs:
           - rockylinux/rockylinux:9
           - rockylinux/rockylinux:10
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - name: Install mesosctl, the proxy and the app's image
         run: |
           sudo apt-get update
@@ -68,7 +68,7 @@ jobs:
       - name: Show how the hosts' image was built
         if: failure()
         run: sudo cat /var/lib/mesosctl-lab/build.log
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: report-${{ strategy.job-index }}

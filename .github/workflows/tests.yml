@@ -15,11 +15,11 @@ jobs:
     runs-on: [self-hosted, debian-12]
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the tests upgrade from the last release
       - run: .ci/run # runs make test as an ordinary user, and the next tiers as root
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports
@@ -58,7 +58,7 @@ jobs:
           - tooling
           - versions
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - run: make test-slow AGAIN=1 COMPLETE=1 PART=${{ matrix.part }}

@@ -17,8 +17,8 @@ jobs:
       MESOSCTL_INVENTORY: inventory.vagrant.yaml
       VAGRANT_DEFAULT_PROVIDER: libvirt
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
       - name: Install Vagrant and libvirt
@@ -58,7 +58,7 @@ jobs:
         run: vagrant/logs.sh
       - name: Keep the report and the logs
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: report
           path: |
