@@ -11,7 +11,9 @@ list_attached_units() {
 	for _process in $(grep -lsxE "$1(-compose)?" /proc/[0-9]*/comm | cut -d / -f 3); do
 		_dependent=$(sed -n 's|^[^/]*/system.slice/\(.*/\)\{0,1\}\([^/]*[.]service\)$|\2|p' "/proc/$_process/cgroup" | tail -n 1)
 		[ -n "$_dependent" ] && _main=$(show_property "$_dependent" MainPID) || continue
-		case $(readlink "/proc/$_main/exe") in */sh | */[bd]ash) _process=$(awk '$1 == "PPid:" { print $2 }' "/proc/$_process/status") ;; esac
+		# The kernel adds the suffix once an update has replaced the shell.
+		_program=$(readlink "/proc/$_main/exe")
+		case ${_program%" (deleted)"} in */sh | */[bd]ash) _process=$(awk '$1 == "PPid:" { print $2 }' "/proc/$_process/status") ;; esac
 		[ "$_process" != "$_main" ] || printf '%s\n' "$_dependent"
 	done 2>/dev/null | sort -u
 }

@@ -1,5 +1,6 @@
 # Gives a host with Docker the site's own containers: a plain one, and one that systemd runs. site-front depends on
-# Docker through site-shop, and the administrator has stopped site-off. site-loose declares no dependency.
+# Docker through site-shop, and the administrator has stopped site-off. site-loose declares no dependency, and
+# an update has replaced its shell.
 set -e
 # shellcheck disable=SC2046 # a word for each library
 tar -ch /bin/sleep /bin/cat /bin/sh $(ldd /bin/sleep | grep -o '/[^ ]*') 2>/dev/null | docker import - site:1
@@ -24,3 +25,6 @@ printf '%s\n' '[Service]' 'ExecStart=/bin/sh -c "docker run --rm --init --pull n
 	'ExecStop=/usr/bin/docker stop site-loose' >site-loose.service
 systemctl enable site-off
 systemctl start site-front site-loose
+until docker inspect site-loose >/dev/null 2>&1; do systemctl is-active --quiet site-loose; sleep 0.1; done
+cp /bin/dash /bin/dash.new
+mv /bin/dash.new /bin/dash

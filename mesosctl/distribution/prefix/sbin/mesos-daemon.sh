@@ -32,7 +32,7 @@ running() {
 		read -r name <"$comm" || continue
 		[ "$name" = "$program" ] || continue
 		pid=${comm#/proc/}
-		case $(readlink "/proc/${pid%/comm}/exe") in */*sh) ;; *) pids="$pids ${pid%/comm}" ;; esac
+		case $(readlink "/proc/${pid%/comm}/exe") in */*sh | */*"sh (deleted)") ;; *) pids="$pids ${pid%/comm}" ;; esac
 	done 2>/dev/null
 	[ -n "$pids" ]
 }
