@@ -73,17 +73,24 @@ def load_server_tls(environment: Mapping[str, str]) -> Tls | None:
         if not settings.get_text(name):
             raise ValueError(f"{PREFIX}ENABLED needs {PREFIX}{name}")
 
-    server = settings.restrict_versions_and_ciphers(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    server = prepare_server_context(environment)
     settings.load_certificate(server)
-    if settings.requires_client_certificates:
-        server.verify_mode = ssl.CERT_REQUIRED
-        client_tls.set_ca_rules(server)
-        settings.load_cas(server)
 
     client_settings = settings.make_client()
     settings.load_certificate(client_settings.context)
     warnings = () if client_settings.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED_WARNING,)
     return Tls(server, client_settings, plain_too=client_settings.downgrades, warnings=warnings)
+
+
+def prepare_server_context(environment: Mapping[str, str]) -> ssl.SSLContext:
+    """Return a server's context with all settings except its own certificate. Raises ValueError."""
+    settings = _Settings(environment)
+    server = settings.restrict_versions_and_ciphers(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    if settings.requires_client_certificates:
+        server.verify_mode = ssl.CERT_REQUIRED
+        client_tls.set_ca_rules(server)
+        settings.load_cas(server)
+    return server
 
 
 _UNVERIFIED_WARNING = (

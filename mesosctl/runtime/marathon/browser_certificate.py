@@ -9,7 +9,10 @@ from __future__ import annotations
 
 import logging
 import ssl
+from collections.abc import Mapping
 from pathlib import Path
+
+from mesosctl.runtime.tls import prepare_server_context
 
 log = logging.getLogger(__name__)
 
@@ -17,7 +20,9 @@ log = logging.getLogger(__name__)
 class BrowserCertificate:
     """The certificate in a file that is read again when it changes. A bad file never keeps Marathon from serving."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, environment: Mapping[str, str]) -> None:
+        """`environment` has the port's TLS settings. OpenSSL switches the ciphers and CAs with the certificate."""
+        self._environment = environment
         self._path = Path(path)
         self._file_version: tuple[int, ...] | None = None
         self._contexts: dict[str, ssl.SSLContext] = {}
@@ -53,7 +58,7 @@ class BrowserCertificate:
         if label != "names":
             raise ValueError("its first line must be `names: HOST ...`")
 
-        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        context = prepare_server_context(self._environment)
         # Without a password, OpenSSL would prompt for that of an encrypted key.
         context.load_cert_chain(self._path, password="")
         return dict.fromkeys(names.lower().split(), context)

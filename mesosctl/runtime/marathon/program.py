@@ -222,7 +222,8 @@ def _load_tls(flags: MarathonFlags) -> Tls | None:
     if flags.browser_certificate is not None:
         if tls is None:
             raise ValueError("--browser_certificate needs HTTPS, for example with --ssl_keystore_path")
-        tls.server.sni_callback = BrowserCertificate(flags.browser_certificate).select
+        environment = os.environ if flags.ssl_keystore_path is None else {}  # A keystore's port ignores the variables.
+        tls.server.sni_callback = BrowserCertificate(flags.browser_certificate, environment).select
     return tls
 
 

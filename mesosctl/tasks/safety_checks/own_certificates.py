@@ -122,7 +122,7 @@ def _test_keystore(cluster: Cluster, host: Host, facts: Facts) -> Problem | None
 
 
 def _test_browser_certificate(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
-    """Test the certificate with a client that trusts the file's own chain, because the company's root is unknown."""
+    """Test the certificate with a client that trusts the top of its chain, because the company's root is unknown."""
     from mesosctl.security.handshake import find_rejection  # slow to import
     from mesosctl.shared.keystore import format_chain
 
@@ -131,12 +131,14 @@ def _test_browser_certificate(cluster: Cluster, facts: Mapping[str, Facts]) -> P
     if not names:
         return None
     installed = [read_chain(host_facts.tls.browser_file) for host_facts in facts.values()]
-    pem = format_chain(chain)
-    reason = find_rejection(pem, file, name=names[0], trusted=pem)
+    # OpenSSL checks nothing above the first certificate that it trusts.
+    top = find_top_issuer(chain)
+    trusted = format_chain(link for link in chain if link.issuer == top)
+    reason = find_rejection(format_chain(chain), file, name=names[0], trusted=trusted)
 
     # The inventory's check cannot tell whether a missing issuer is a root, but the installed chain can.
     intermediates = {link.subject for links in installed for link in links[1:] if link.subject != link.issuer}
-    if (top := find_top_issuer(chain)) in intermediates - {link.subject for link in chain}:
+    if top in intermediates - {link.subject for link in chain}:
         reason = f"it lacks the intermediate certificate {top.rfc4514_string()}"
 
     fix = "put a current server certificate, its intermediate certificates and its key into the file"

@@ -42,11 +42,11 @@ class Issued(NamedTuple):
 
 
 class CompanyCa:
-    def __init__(self, name: str = "Example", *, has_policy_ca: bool = False) -> None:
+    def __init__(self, name: str = "Example", *, has_policy_ca: bool = False, policy_days: float = 3000) -> None:
         is_ca = x509.BasicConstraints(ca=True, path_length=None)
         root = _sign(f"{name} Root", None, [is_ca], -30, 3650)
         self.root = root.chain
-        parent = _sign(f"{name} Policy", root, [is_ca], -30, 3000) if has_policy_ca else root
+        parent = _sign(f"{name} Policy", root, [is_ca], -30, policy_days) if has_policy_ca else root
         self._issuing = _sign(f"{name} Issuing", parent, [is_ca], -30, 1825)
 
     def issue(self, *names: str, days: float = 300, starts_in_days: float = -10, for_servers: bool = True) -> Issued:

@@ -7,6 +7,7 @@ import io
 import ssl
 import subprocess
 import tarfile
+from contextlib import suppress
 from dataclasses import replace
 from importlib.resources import files
 from pathlib import Path
@@ -23,6 +24,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 from mesosctl.resources.types import File, FileReverted
 from mesosctl.runtime.marathon.browser_certificate import BrowserCertificate
+from mesosctl.runtime.tls import load_server_tls
 from mesosctl.security.handshake import try_handshake
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.shared.keystore import create_server_context
@@ -90,7 +92,7 @@ def test_marathon_follows_the_file_and_keeps_its_own_certificate_for_other_names
     internal_ca, file = CompanyCa("Cluster"), Path("browser.pem")
     internal = internal_ca.issue(NAME, ADDRESS, "192.0.2.1", "a.b.example.com")
     server = create_server_context(internal.private_key, internal.chain.encode())
-    server.sni_callback = BrowserCertificate(str(file)).select
+    server.sni_callback = BrowserCertificate(str(file), {}).select
 
     def find_issuer(name):
         return next(ca for ca in (CA, OTHER_CA, internal_ca) if not try_handshake(server, name=name, trusted=ca.root))
@@ -116,7 +118,7 @@ def test_a_file_from_windows_with_the_key_first_works():
 
     Path("browser.pem").write_text(browser_certificate.format_file(cluster))
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    server.sni_callback = BrowserCertificate("browser.pem").select
+    server.sni_callback = BrowserCertificate("browser.pem", {}).select
     assert try_handshake(server, name=NAME, trusted=CA.root) == ""
 
 
@@ -160,6 +162,47 @@ def test_a_bad_browser_certificate_is_refused_unless_it_is_installed(flaw):
     cluster = load_with_browser_certificate(CA.issue(NAME, **flaw).pem)
     assert [refusal.id for refusal in list_refusals(cluster, make_facts())] == ["certificate-rejected"]
     assert_only_warns(cluster, make_facts(browser_file=browser_certificate.format_file(cluster)))
+
+
+@pytest.mark.parametrize("has_root", [False, True])
+@pytest.mark.parametrize(("days", "refusals"), [(-1, 1), (100, 0)])
+def test_an_expired_upper_ca_is_refused(days, refusals, has_root):
+    ca = CompanyCa(has_policy_ca=True, policy_days=days)
+    cluster = load_with_browser_certificate(ca.issue(NAME).pem + ca.root * has_root)
+    texts = [refusal.text for refusal in list_refusals(cluster, make_facts())]
+    assert ["CN=Example Policy was valid until" in text for text in texts] == [True] * refusals
+
+
+@pytest.mark.parametrize("name", [ADDRESS, NAME])
+def test_both_names_have_the_same_ciphers_and_accept_the_same_clients(name):
+    allowed, forbidden = "ECDHE-ECDSA-AES256-GCM-SHA384", "ECDHE-ECDSA-AES128-GCM-SHA256"
+    Path("browser.pem").write_text(format_host_file(CA.issue(NAME)))
+    Path("own.pem").write_text(CA.issue(ADDRESS).pem)
+    Path("ca.pem").write_text(CA.root)
+    settings = {"ENABLED": "1", "CERT_FILE": "own.pem", "KEY_FILE": "own.pem", "CA_FILE": "ca.pem"}
+    settings |= {"CIPHERS": allowed, "REQUIRE_CLIENT_CERT": "1", "ENABLE_TLS_V1_3": "0"}
+    environment = {f"LIBPROCESS_SSL_{key}": value for key, value in settings.items()}
+    server = load_server_tls(environment).server
+    server.sni_callback = BrowserCertificate("browser.pem", environment).select
+
+    def connect(cipher, ca):
+        Path("client.pem").write_text(ca.issue("client", for_servers=False).pem)
+        client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        client.load_verify_locations("ca.pem")
+        client.load_cert_chain("client.pem")
+        client.set_ciphers(cipher)
+        up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+        sides = client.wrap_bio(down, up, server_hostname=name), server.wrap_bio(up, down, server_side=True)
+        for side in sides * 3:
+            with suppress(ssl.SSLWantReadError):
+                side.do_handshake()
+        return sides[1].getpeercert()
+
+    assert connect(allowed, CA)
+    with pytest.raises(ssl.SSLError, match="NO_SHARED_CIPHER"):
+        connect(forbidden, CA)
+    with pytest.raises(ssl.SSLCertVerificationError):
+        connect(allowed, OTHER_CA)
 
 
 def test_the_advertised_url_has_marathons_port():
