@@ -21,6 +21,8 @@ from typing import Protocol
 from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.model import Host, Role
+from mesosctl.model.host import MAJORITY_ROLES
+from mesosctl.model.report import HostFailure
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, concerns_foreign_service
 from mesosctl.support.frozen import frozen
@@ -164,6 +166,11 @@ class StageRun:
         members = self._fetch_service_states(hosts)
         members |= self._fetch_states_outside_run(role)
         member_count = len(self.run.cluster.with_role(role))
+        if role in MAJORITY_ROLES and (failure := self._check_quorum_can_form(role, members)):
+            for host in self._list_hosts():
+                self.run.fail(host, self.name, failure)
+            return
+
         hosts_by_name = {host.name: host for host in hosts if self.run.is_alive(host.name)}
 
         # The members that are not serving or need no restart go first, all together.
@@ -190,6 +197,30 @@ class StageRun:
                 members[name] = replace(members[name], mode="")
                 failed_host = failed_host or name
 
+    def _check_quorum_can_form(self, role: Role, members: Mapping[str, rolling.RollingMember]) -> HostFailure | None:
+        """Return a failure if the service would wait in vain for members whose hosts have failed in this run."""
+        service = self._find_replicated_service()
+        if not service or not service.start or any(member.mode for member in members.values()):
+            return None
+
+        # A failed host still votes if its service runs, and so may a host that has reported no facts.
+        names = [host.name for host in self.run.cluster.with_role(role)]
+        failed = [name for name in names if name in self.run.report.failures and name in self.run.facts]
+        absent = [name for name in failed if service.name not in self.run.facts[name].running]
+        if len(names) - len(absent) >= majority(len(names)):
+            return None
+        return HostFailure(
+            cause="quorum",
+            message=f"{service.name} was not started: it needs {majority(len(names))} of {len(names)} servers, and "
+            f"{', '.join(absent)} failed",
+            fix=f"fix the failure of {', '.join(absent)}, and run this again",
+        )
+
+    def _find_replicated_service(self) -> Service | None:
+        """Return the stage's service that has a `member` command, which prints whether a host leads or follows."""
+        resources = [item for host_resources in self.resources.values() for item in host_resources]
+        return next((item for item in resources if isinstance(item, Service) and item.member), None)
+
     def _fetch_service_states(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
         """Return the state of each host's service, including whether the service would restart.
 
@@ -213,10 +244,7 @@ class StageRun:
         Those hosts count for the quorum too. A host that cannot be reached is missing from the result, and so counts as
         not serving.
         """
-        # Find the replicated service. Its attribute `member` is a shell command that prints whether the host leads or
-        # follows.
-        resources = [item for host_resources in self.resources.values() for item in host_resources]
-        service = next((item for item in resources if isinstance(item, Service) and item.member), None)
+        service = self._find_replicated_service()
         if not service:
             return {}
 

@@ -44,6 +44,8 @@ SERVER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})
 """The roles that make a host a server."""
 RECORD_KEEPER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER})
 """The roles of the servers that keep a copy of the cluster record. Marathon alone does not make a host keep one."""
+MAJORITY_ROLES = frozenset({Role.ZOOKEEPER})
+"""The roles whose service never becomes ready without a majority of its servers. A bundled master can lead alone."""
 
 
 ROLE = Choice(

@@ -49,6 +49,7 @@ class Hosts:
         self.programs = {}
         """The kinds of the last run's programs, by host."""
         self.cut_off = ""
+        self.running = frozenset()
         for name in NAMES:
             for path in ("a", "b", "c", "state/dirty/.keep", "rc2.d/S01server"):
                 self.write(f"{name}/{path}")
@@ -67,10 +68,10 @@ class Hosts:
 
     def take(self, steps=STEPS, mode=APPLY, **prepared):
         self.programs = {name: [] for name in NAMES}
-        members = tuple(Host(name=name, address=name, roles=frozenset({Role.MASTER})) for name in NAMES)
+        members = tuple(Host(name=name, address=name, roles=frozenset({Role.MASTER, Role.ZOOKEEPER})) for name in NAMES)
         cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members)
         with ApplyingRun(cluster, Mock(connect=self._connect), action="test") as run:
-            run.facts = dict.fromkeys(NAMES, make_typical_facts("debian"))
+            run.facts = dict.fromkeys(NAMES, replace(make_typical_facts("debian"), running=self.running))
             workflow.run_stages(run, steps, mode, prepared_cluster=replace(cluster, **prepared))
         return run.report
 
@@ -142,6 +143,26 @@ def test_members_that_are_in_order_count_for_the_quorum(hosts):
     assert hosts.take().failures["h2"].cause == "quorum"
     hosts.cut_off = ""
     assert having(hosts.take(), Status.CHANGED) == ["h2 service server"]
+
+
+@pytest.mark.parametrize(
+    ("role", "failing", "running", "starts"),
+    [
+        (Role.ZOOKEEPER, ("h2/a", "h3/a"), (), False),
+        (Role.ZOOKEEPER, ("h2/a", "h3/a"), ("server",), True),
+        (Role.ZOOKEEPER, ("h3/a",), (), True),
+        (Role.MASTER, ("h2/a", "h3/a"), (), True),
+    ],
+)
+def test_nobody_waits_for_a_quorum_that_cannot_form(hosts, role, failing, running, starts):
+    for name in NAMES:
+        hosts.write(f"{name}/init.d/server", "[ $1 = status ] || : >$0.started; [ -e $0.started ]")
+    hosts.remove(*failing)
+    hosts.running = frozenset(running)
+
+    report = hosts.take([step("first", flag("a", apply="false")), step("servers", SERVER, quorum_role=role)])
+    assert (hosts.folder / "h1/init.d/server.started").exists() is starts
+    assert starts or report.failures["h1"].cause == "quorum"
 
 
 def test_a_member_that_stays_stopped_does_not_count_for_the_quorum(hosts):
