@@ -68,6 +68,14 @@ class DataDirectory:
         return self.snapshots or self.logs or bool(self.myid)
 
 
+class DataTree(NamedTuple):
+    """The number of znodes that a server has after its last transaction, whose id is `zxid`."""
+
+    version: str
+    zxid: str
+    nodes: int
+
+
 class ZooKeeperProcess(NamedTuple):
     """A running ZooKeeper server. A field is "" if it could not be determined."""
 
@@ -111,6 +119,10 @@ class ZooKeeperFacts:
     """
     version: str = ""
     """Version of the server that answered."""
+    trees: Mapping[int, DataTree] = field(default_factory=dict)
+    """The data of all servers at one moment, by id. Only a leader reports them, and only if their sizes differ."""
+    is_log_volatile: bool = False
+    """Whether the inventory's folder for log messages is in memory, so that it is missing after a reboot."""
     directories: Mapping[str, DataDirectory] = field(default_factory=dict)
     """The data directories, by path."""
     moved: Mapping[tuple[str, str], str] = field(default_factory=dict)
@@ -195,6 +207,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
         "zk_proc": "/proc",
         "zk_data": data if is_server else "",
         "zk_log": log if is_server else "",
+        "zk_messages": cluster.zookeeper.log_dir,
     }
 
 
@@ -205,7 +218,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
     value at its first space.
     """
     config, _, ours = answer.first("zookeeper_config").partition(" ")
-    mode, _, version = answer.first("zookeeper_answer").partition(" ")
+    mode, version, *_ = [*answer.first("zookeeper_answer").split(" "), ""]
     records = frozenset(path for _, path in answer.pairs("zookeeper_record"))
     unread = dict(answer.pairs("zookeeper_unread"))
 
@@ -223,6 +236,11 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
         pending=bool(answer.first("zookeeper_pending")),
         mode=mode or ("silent" if config else ""),
         version=version,
+        trees={
+            int(number): DataTree(release, zxid, int(nodes))
+            for number, _, release, zxid, nodes in map(str.split, answer.all("zookeeper_tree"))
+        },
+        is_log_volatile=bool(answer.first("zookeeper_volatile_log")),
         directories={
             path: _parse_directory(path, text, unread.get(path, ""))
             for path, text in answer.pairs("zookeeper_directory")

@@ -1,6 +1,7 @@
 # Facts about a ZooKeeper server on a host, whoever installed it; read by zookeeper.py. See host.sh for tell, note
 # and the variables. The head sets zk_conf (the directory of zoo.cfg), zk_data and zk_log (the directories that the
-# inventory names for snapshots and transaction log), both empty where the host is not to run ZooKeeper.
+# inventory names for snapshots and transaction log), both empty where the host is not to run ZooKeeper, and
+# zk_messages (the directory of zookeeper.log).
 
 # zk_read FILE: sets zk_lines, the settings of a zoo.cfg as lines `KEY VALUE`, and _data, _log, _port and _address.
 zk_read() {
@@ -22,19 +23,43 @@ zk_read() {
 	_log=${_log:-$_data}
 }
 
-# zk_answer: what the server at _address and _port says to `srvr`: its mode and version, `idle` while it takes part in
-# no ensemble, `unknown` if it is not allowed to tell, or `silent`.
+# zk_answer SECONDS: what the server at _address and _port says to `srvr`: `MODE VERSION ZXID NODES`, `idle` while it
+# takes part in no ensemble, `unknown` if it is not allowed to tell, or `silent`.
 zk_answer() {
 	_address=${_address#"["} _address=${_address%"]"}
 	# shellcheck disable=SC2016 # bash expands them
-	_said=$(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/$1" && printf srvr >&3 && cat <&3' "${_address:-127.0.0.1}" "$_port" 2>/dev/null |
+	_said=$(timeout "$1" bash -c 'exec 3<>"/dev/tcp/$0/$1" && printf srvr >&3 && cat <&3' "${_address:-127.0.0.1}" "$_port" 2>/dev/null |
 		sed -n -e 's/^Mode: //p' -e 's/^Zookeeper version: \([0-9.]*\).*/\1/p' -e 's/.*not currently serving.*/idle/p' \
-			-e 's/.*not in the whitelist.*/unknown/p')
-	_version='' _mode=''
+			-e 's/.*not in the whitelist.*/unknown/p' -e 's/^Zxid: /=/p' -e 's/^Node count: /=/p')
+	_version='' _mode='' _tree=''
 	for _word in $_said; do
-		case $_word in [0-9]*) _version=$_word ;; *) _mode=$_word ;; esac
+		case $_word in =*) _tree="$_tree ${_word#=}" ;; [0-9]*) _version=$_word ;; *) _mode=$_word ;; esac
 	done
-	echo "${_mode:-silent} $_version"
+	echo "${_mode:-silent} $_version$_tree"
+}
+
+# zk_ask_members: a line `ID MODE VERSION ZXID NODES` for each server in zk_lines that serves.
+zk_ask_members() {
+	printf '%s\n' "$zk_lines" | sed -n 's/^server[.]\([0-9]\{1,\}\) \(\[[^]]*]\|[^:]*\).*/\1 \2/p' | while read -r _id _address; do
+		echo "$_id $(zk_answer 2)" &
+	done | grep -E '^[0-9]+ [a-z]+ [0-9.]+ 0x[0-9a-f]+ [0-9]+$' | sort
+}
+
+# zk_compare_members: reports those lines if the numbers of nodes differ. One host asks all servers, because even an idle
+# cluster writes about once a second. A transaction changes the nodes before the zxid, so the lines must come twice.
+zk_compare_members() {
+	case $nl$zk_lines in *"${nl}server."*"${nl}server."*) ;; *) return 0 ;; esac
+	_before=
+	for _round in 1 2 3 4 5 6; do
+		_trees=$(zk_ask_members)
+		printf '%s\n' "$_trees" | awk '!seen[$5]++ { numbers++ } END { exit numbers < 2 }' || return 0
+		if [ "$_trees" = "$_before" ]; then
+			printf '%s\n' "$_trees" | sed "s/^/$n zookeeper_tree /"
+			return
+		fi
+		_before=$_trees
+		sleep 0.2
+	done
 }
 
 # zk_config PID: the zoo.cfg that a running server was started with; its port if it was started without one.
@@ -156,7 +181,11 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 		! grep -qs '^# Written by mesosctl' "$zk_file" || _known="$_known ours"
 		tell zookeeper_config "$_known"
 		[ -z "$zk_lines" ] || printf '%s\n' "$zk_lines" | sed "s/^/$n zookeeper_setting /"
-		[ -z "$_port" ] || tell zookeeper_answer "$(zk_answer)"
+		if [ -n "$_port" ]; then
+			_said=$(zk_answer 5)
+			tell zookeeper_answer "$_said"
+			case $_said in leader*) zk_compare_members ;; esac
+		fi
 	fi
 	for _directory in $(printf '%s\n' "$_data" "$_log" "$zk_data" "$zk_log" | sort -u); do zk_directory "$_directory"; done
 	if [ -n "$_data" ] && [ -n "$zk_data" ] && [ "$_data $_log" != "$zk_data $zk_log" ]; then
@@ -174,6 +203,9 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 		sed -n -e "s#^\(created\|original\) \(.*/myid\|$zk_conf/[a-z]*store\.pem\|$zk_conf/zoo\.cfg\(\.next\)\{0,1\}\)\$#$n zookeeper_record \1 \2#p" \
 			-e "s#^started zookeeper\$#$n zookeeper_started 1#p" "$S/manifest"
 	fi
+	_there=$zk_messages
+	while [ ! -d "${_there:-/}" ]; do _there=${_there%/*}; done
+	case $(stat -f -c %T "${_there:-/}") in tmpfs | ramfs) tell zookeeper_volatile_log 1 ;; esac
 	for _pid in $_servers; do
 		_pid=${_pid%/cmdline}
 		zk_process "${_pid##*/}"

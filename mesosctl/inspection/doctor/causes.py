@@ -40,6 +40,7 @@ from mesosctl.tasks.mesos.master import MastersHealth, MasterState
 from mesosctl.tasks.mesos.package import find_installed_runtime
 from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
+from mesosctl.tasks.zookeeper import divergence
 from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_data
 
@@ -99,6 +100,7 @@ def diagnose(
         *check_errors,
         *outdated_secrets,
         *_check_ensemble_members(cluster, facts),
+        *divergence.find_problems(cluster, facts),
         *incomplete_runtimes,
         *_select_host_problems(status, explained_hosts, check_errors),
         *certificate_causes,

@@ -15,6 +15,14 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "zookeeper-diverged",
+        meaning="ZooKeeper's servers have different data, so some have missed changes. If one of those becomes the "
+        "leader, it can overwrite the others' data. ZooKeeper 3.9.3 can cause this if two servers are down at once.",
+        advice="Run the commands in the message. They keep the minority's data in a folder `before-recovery-ZXID`, and "
+        "copy the majority's. Then check your apps with `mesosctl app list`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "zookeeper-directory",
         meaning="ZooKeeper's data would move to a directory that already contains the data of another ZooKeeper.",
         advice="Set `zookeeper.data_dir` or `zookeeper.data_log_dir` to an empty directory, or move the other data "
@@ -134,6 +142,14 @@ IDS = (
         "reached. Running tasks continue, but none is started or replaced.",
         advice="Bring the servers back. If they are [permanently "
         "lost](../recovery.md#most-zookeeper-servers-are-lost), run `mesosctl recover quorum` with their names.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "zookeeper-diverged",
+        meaning="ZooKeeper's servers have different numbers of nodes after the same transaction. Masters and Marathon "
+        "may read an incomplete state from one of them. `doctor` compares only the servers whose client port "
+        "ZooKeeper's leader can reach.",
+        advice="Before you restart any server, run the commands in the message, which copy the majority's data.",
     ),
     declare(
         IdKind.CAUSE,

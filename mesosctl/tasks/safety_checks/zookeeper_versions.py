@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
-from mesosctl.tasks.zookeeper import members, snapshots, versions
+from mesosctl.tasks.zookeeper import divergence, members, snapshots, versions
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _check_stalling_release(cluster, facts)
     yield from _check_missing_snapshot(cluster, facts)
+
+    # mesosctl makes the leaders of this release send all their data. If a restart made an incomplete server the leader,
+    # it would overwrite the complete copies.
+    if any(host_facts.zookeeper.version == versions.LOSES_COMMITS for host_facts in facts.values()):
+        yield from (replace(problem, may_be_accepted=True) for problem in divergence.find_problems(cluster, facts))
 
 
 def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

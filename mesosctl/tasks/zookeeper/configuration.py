@@ -22,7 +22,7 @@ from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.zookeeper import place, scripts, snapshots, tls
-from mesosctl.tasks.zookeeper.package import build_class_path
+from mesosctl.tasks.zookeeper.package import build_class_path, locate_faulty_jar
 from mesosctl.templates import render
 
 TITLE = "ZooKeeper"
@@ -58,7 +58,9 @@ class ProcessSettings(NamedTuple):
     user: str
     heap: int
     log_dir: str
+    is_log_volatile: bool
     class_path: str
+    faulty_jar: str
     launcher: str
     nofile: int
     directories: tuple[str, ...]
@@ -210,7 +212,9 @@ def _build_process_settings(cluster: Cluster, facts: Facts) -> ProcessSettings:
         user=zookeeper.user,
         heap=zookeeper.heap,
         log_dir=zookeeper.log_dir,
+        is_log_volatile=facts.zookeeper.is_log_volatile,
         class_path=build_class_path(cluster, facts),
+        faulty_jar=locate_faulty_jar(cluster, facts),
         launcher=LAUNCHER,
         nofile=cluster.limits.nofile,
         directories=tuple(_map_directories_to_keys(cluster)),

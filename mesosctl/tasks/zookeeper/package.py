@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import Archive, Command, Packages, Resource
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
-from mesosctl.tasks.zookeeper import tls
+from mesosctl.tasks.zookeeper import tls, versions
 
 TITLE = "ZooKeeper software"
 
@@ -82,6 +82,22 @@ def locate_tarball(cluster: Cluster, tarball: Tarball) -> Path:
     if tarball.is_remote:
         return cluster.state_dir / "downloads" / tarball.sha256
     return Path(tarball.location)
+
+
+def locate_faulty_jar(cluster: Cluster, facts: Facts) -> str:
+    """Return where the host would have the jar of `versions.LOSES_COMMITS`, or "" if it cannot get that release.
+
+    The launcher looks for this file at each start, because a package's version is unknown before its installation, and
+    changes with the system's updates. Other hosts keep their launcher, which spares them a restart.
+    """
+    jar = f"zookeeper-{versions.LOSES_COMMITS}.jar"
+    if choose_tarball(cluster, facts):
+        version = versions.get_tarball_version(cluster) if cluster.zookeeper.tarball else PINNED_VERSION
+        return f"{HOME}/lib/{jar}" if version in ("", versions.LOSES_COMMITS) else ""
+
+    release = versions.parse_version(facts.os_version)
+    is_older = release and release <= versions.OLDER_THAN_3_9_3_UNTIL.get(facts.os_id, ())
+    return "" if is_older else f"/usr/share/java/{jar}"
 
 
 def build_class_path(cluster: Cluster, facts: Facts) -> str:

@@ -12,6 +12,10 @@ from mesosctl.model import Cluster
 
 NEWER_THAN_3_4_SINCE = {"debian": 12, "ubuntu": 23}
 """For each operating system, the first release whose ZooKeeper package is newer than 3.4."""
+LOSES_COMMITS = "3.9.3"
+"""The release in which a leader may omit transactions when it updates a returning server (ZOOKEEPER-4925)."""
+OLDER_THAN_3_9_3_UNTIL = {"debian": (12,), "ubuntu": (24, 4)}
+"""For each operating system, the last release whose ZooKeeper package is known to be older than 3.9.3."""
 
 
 def predict_version(cluster: Cluster, facts: Facts) -> str:

@@ -40,8 +40,6 @@ secure: true
 zookeeper: {{client_port: {}, peer_port: {}, election_port: {}, heap: 128}}
 hosts:
   z1: {{address: 127.0.0.1, roles: [zookeeper, master, agent], zookeeper_id: 1}}
-  z2: {{address: 127.0.0.2, roles: [zookeeper], zookeeper_id: 2}}
-  z3: {{address: 127.0.0.3, roles: [zookeeper], zookeeper_id: 3}}
 """
 SECONDS = 240
 TRUST = "snapshot.trust.empty=true"
@@ -61,7 +59,8 @@ class Server:
     def start(self, line: str, *, with_tls: bool) -> None:
         tarball = None if line in DEBIAN else Tarball(f"apache-zookeeper-{line}.tar.gz", "")
         self.cluster = replace(self.cluster, zookeeper=replace(self.cluster.zookeeper, tarball=tarball, tls=with_tls))
-        for resource in configuration.resources(self.cluster, self.host, make_typical_facts("debian")):
+        facts = replace(make_typical_facts("debian"), os_version="13")
+        for resource in configuration.resources(self.cluster, self.host, facts):
             if isinstance(resource, File):
                 path = self.data if resource.path.endswith("/myid") else self.folder
                 if resource.path.startswith(scripts.CLIENT_CONF):
@@ -99,7 +98,7 @@ class Server:
     def facts(self) -> Facts:
         script = f"""tell() {{ echo "n $*"; }}\nnl='\n'\n{FUNCTIONS}
             zk_read {self.folder}/zoo.cfg; tell zookeeper_config read ours; tell zookeeper_setting dataDir "$_data"
-            tell zookeeper_answer "$(zk_answer)"; zk_directory "$_data"
+            tell zookeeper_answer "$(zk_answer 5)"; zk_directory "$_data"
         """
         answer = PrintedValues("n")
         for line in self.sh(script).stdout.splitlines():
@@ -125,8 +124,11 @@ class Server:
 
 
 @pytest.fixture
-def servers(tmp_path: Path, state_home: Path) -> Iterator[list[Server]]:
-    (tmp_path / "inventory.yaml").write_text(INVENTORY.format(free_port(""), free_port(""), free_port("")))
+def servers(request: pytest.FixtureRequest, tmp_path: Path, state_home: Path) -> Iterator[list[Server]]:
+    inventory = INVENTORY.format(free_port(""), free_port(""), free_port(""))
+    for number in range(2, getattr(request, "param", 3) + 1):
+        inventory += f"  z{number}: {{address: 127.0.0.{number}, roles: [zookeeper], zookeeper_id: {number}}}\n"
+    (tmp_path / "inventory.yaml").write_text(inventory)
     cluster = load_inventory(tmp_path / "inventory.yaml")
     ensemble = [Server(cluster, host, tmp_path / host.name) for host in cluster.hosts]
     yield ensemble
@@ -159,6 +161,7 @@ def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server],
         after = server.sh(service.build_srvr_command(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
         assert int(after, 16) > int(before, 16), "the probe's session is a transaction"
         assert server.facts().zookeeper.version.startswith(f"{line}.")
+        assert ("forceSnapshotSync" in server.command_line()) == (server.facts().zookeeper.version == "3.9.3")
         assert (server.folder / "zookeeper.log").stat().st_size, server.log()
 
     def run(*words: str) -> str:
@@ -220,3 +223,30 @@ def test_a_server_of_34_without_a_snapshot_starts_with_a_newer_release(servers: 
     assert not (server.data / snapshots.MARKER).exists()
     with server.client() as client:
         assert client.get("/mesos/log/replicas/1")[0] == b"kept"
+
+
+@pytest.mark.parametrize("servers", [5], indirect=True)
+def test_overlapping_outages_lose_no_commits(servers: list[Server]) -> None:
+    """Without snapshots, 3.9.3 does not pass on the commits that the new leader got while it caught up."""
+
+    def bring_back(server: Server) -> None:
+        server.start("3.9", with_tls=True)
+        server.wait_until_ready()
+
+    start_and_write(servers, "3.9")
+    leader = next(server for server in servers if server.facts().zookeeper.mode == "leader")
+    *_, long_absent, next_leader = (server for server in servers if server is not leader)
+    with leader.client() as client:
+        for server in (long_absent, next_leader):
+            server.stop()
+            for _ in range(10):
+                client.create("/apps/app-", sequence=True, makepath=True)
+        bring_back(next_leader)
+    leader.stop()
+    bring_back(leader)
+    bring_back(long_absent)
+
+    for server in servers:
+        with server.client() as client:
+            client.sync("/")
+            assert len(client.get_children("/apps")) == 20
