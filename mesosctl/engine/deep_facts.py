@@ -70,7 +70,6 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
         "data_folders": "\n".join(list_data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",
         "docker_root": get_declared_root(cluster, host),
-        "java": "1" if host.has(Role.ZOOKEEPER) or host.has(Role.MARATHON) else "",
     }
 
     return (

@@ -21,7 +21,7 @@ NO_SPACE = "no-space"
 _CAUSES_WITH_COMMAND_IN_FIX = (KEEPS_EXITING, "not-installed")
 """The causes whose fix tells the user to run a mesosctl command. `{command}` in the fix stands for that command."""
 _MISSING_MODULE = "ModuleNotFoundError"
-_UNPACK_AGAIN = "a file of the runtime is missing; `mesosctl bootstrap` restores it"
+_UNPACK_AGAIN = "the runtime or its Python is incomplete; `mesosctl bootstrap` restores it, or picks another Python"
 
 KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (

@@ -27,8 +27,10 @@ from mesosctl.facts import (
     accounts,
     disks,
     docker,
+    docker_start,
     firewall,
     identity,
+    java,
     mesos,
     network,
     ownership,
@@ -68,6 +70,7 @@ TOPICS = {
     "docker": docker,
     "network": network,
     "ssh": ssh,
+    "java": java,
     "zookeeper": zookeeper,
     "mesos": mesos,
     "tls": tls,
@@ -80,11 +83,12 @@ TOPICS = {
 Each module has a script of the same name, such as `docker.sh`. The module's function `variables` returns the values for
 that script.
 """
-_FINAL_SCRIPTS = ("docker_bridge", "runtime", "identity", "authorities", "record")
+_FINAL_SCRIPTS = ("docker_bridge", "docker_start", "runtime", "identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
 _SKIPPABLE_SCRIPTS = {
     "docker": Skippable.DOCKER,
     "docker_bridge": Skippable.DOCKER,
+    "docker_start": Skippable.DOCKER,
     "proxy_overrides": Skippable.PROXY_OVERRIDES,
 }
 _BUILDING = threading.Lock()
@@ -265,7 +269,7 @@ class FactsReader(PrintedValues):
             needrestart=bool(self.first("needrestart")),
             hardening=frozenset(self.all("hardening")),
             libc=self.first("libc"),
-            java=self.first("java"),
+            java=java.read(self),
             docker=self.first("docker"),
             cgroup=self.first("cgroup"),
             memory_cgroup=not self.first("no_memory_cgroup"),
@@ -299,6 +303,7 @@ class FactsReader(PrintedValues):
             offline=bool(self.first("offline")),
             disks=disks.read(self),
             docker_engine=docker.read(self),
+            docker_start=docker_start.read(self),
             firewall=firewall.read(self),
             network=network.read(self),
             ownership=ownership.read(self),

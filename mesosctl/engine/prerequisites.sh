@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2016,SC2154
 # What an installation needs of a host: its size and software, room for data, and a time service. It follows deep_facts.sh
-# and free_space.sh. The head sets data_folders (a line each), docker (1: Docker's data counts too), docker_root
-# (the inventory's data-root), and java (1: the host may need it).
+# and free_space.sh. The head sets data_folders (a line each), docker (1: Docker's data counts too), and docker_root
+# (the inventory's data-root).
 
 # docker_folders CONFIG: where the engine keeps its data, a line each. A new installation of Docker 29 leaves its images
 # to containerd, whose settings are in CONFIG; an engine that does not answer may be or become one.
@@ -23,8 +23,6 @@ fi
 tell cpus "$(nproc)"
 sed -n "s/^MemTotal: *\([0-9]*\) kB/$n memory \1/p" /proc/meminfo
 df -Pk / /usr /var 2>/dev/null | awk -v n="$n" 'NR > 1 { print n, "disk", $4, $6 }'
-# Without the option, Java would leave a folder in /tmp.
-if [ "$java" = 1 ] && command -v java >/dev/null; then tell java "$(java -XX:-UsePerfData -version 2>&1 | sed -n '1s/.*"\(.*\)".*/\1/p')"; fi
 # An engine that has answered is described by facts/docker.sh.
 if [ "$docker" = 1 ] && [ -z "${docker_storage-}" ] && command -v docker >/dev/null; then
 	tell docker "$(docker --version | sed 's/Docker version \([^, ]*\).*/\1/')"

@@ -12,8 +12,10 @@ from dataclasses import field
 
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.docker_start import DockerStartFacts
 from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.identity import IdentityFacts
+from mesosctl.facts.java import JavaFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import Occupant, OwnershipFacts
@@ -110,7 +112,7 @@ class Facts:
     time_synchronised: bool | None = None
     """None if unknown."""
     pythons: tuple[tuple[str, str], ...] = ()
-    """The real path and the version of each Python 3 on PATH. The command `python3` comes first."""
+    """The real path and the version of each complete Python 3 on PATH. The command `python3` comes first."""
     offered_python: str = ""
     """The Python package to install, if the operating system has several to choose from.
 
@@ -125,8 +127,7 @@ class Facts:
     """The hardening features that are turned on. The possible names are `fips` and `fapolicyd`."""
     libc: str = ""
     """`glibc 2.36`, `musl`, or "" if unknown."""
-    java: str = ""
-    """Version of the java on PATH, "" when there is none or no role of the host may need it."""
+    java: JavaFacts = field(default_factory=JavaFacts)
     docker: str = ""
     """Version of the `docker` command of an agent whose engine has not answered, otherwise ""."""
     cgroup: str = ""
@@ -207,6 +208,7 @@ class Facts:
     disks: Mapping[str, DiskFacts] = field(default_factory=dict)
     """By path, the data disks that the inventory declares for an agent, and the agent's work_dir."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
+    docker_start: DockerStartFacts = field(default_factory=DockerStartFacts)
     firewall: FirewallFacts = field(default_factory=FirewallFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)

@@ -42,7 +42,7 @@ class Extra(FactGroup):
     fault.
     """
     PREREQUISITES = (
-        *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker"),
+        *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "docker"),
         *("time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
     """The other facts of `mesosctl check`. They only show whether a host is fit for an installation."""
@@ -53,7 +53,7 @@ class Skippable(FactGroup):
 
     PYTHON = ("pythons", "libc")
     INSTALLED_PACKAGES = ("installed_packages",)
-    DOCKER = ("docker_engine",)
+    DOCKER = ("docker_engine", "docker_start")
     """Also includes the fields of `network` from which a network for Docker's bridge is chosen."""
     PROXY_OVERRIDES = ("proxy_overrides",)
 

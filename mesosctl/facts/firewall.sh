@@ -1,6 +1,19 @@
 # Facts about firewalld, ufw and plain rules; read by firewall.py. See host.sh for tell and note.
 # The head of the program sets firewall (1: mesosctl manages it) and may_filter (1: the task ports may be private).
 report_devices() { ip -o address show 2>/dev/null | sed "s/^[0-9]*: \([^ ]*\) *[^ ]* \([^ \/]*\).*/$n device \2 \1/"; }
+
+firewalld_runs() {
+	# systemd has these only while the unit runs
+	[ -L /run/systemd/units/invocation:firewalld.service ] || [ -d /sys/fs/cgroup/systemd/system.slice/firewalld.service ] ||
+		[ -d /sys/fs/cgroup/system.slice/firewalld.service ] || [ -f /run/firewalld.pid ]
+}
+
+# list_firewalld_zones: sets firewalld_zones to the running and the saved configuration, and firewalld_status.
+list_firewalld_zones() {
+	firewalld_zones=$(timeout 120 firewall-cmd --list-all-zones 2>&1 && echo %permanent && timeout 120 firewall-cmd --permanent --list-all-zones 2>&1)
+	firewalld_status=$?
+}
+
 if [ -f "$S/firewall" ]; then
 	while read -r _line; do note firewall_added "$_line"; done <"$S/firewall"
 fi
@@ -14,11 +27,10 @@ if [ "$may_filter" = 1 ] || [ "$deep" = 1 ]; then
 	fi
 fi
 if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
-	# systemd has these only while the unit runs
-	if [ -L /run/systemd/units/invocation:firewalld.service ] || [ -d /sys/fs/cgroup/systemd/system.slice/firewalld.service ] ||
-		[ -d /sys/fs/cgroup/system.slice/firewalld.service ] || [ -f /run/firewalld.pid ]; then
-		_out=$(timeout 120 firewall-cmd --list-all-zones 2>&1 && echo %permanent && timeout 120 firewall-cmd --permanent --list-all-zones 2>&1)
-		case $? in
+	if firewalld_runs; then
+		list_firewalld_zones
+		_out=$firewalld_zones
+		case $firewalld_status in
 		0)
 			printf '%s\n' "$_out" | sed -n "/^[^ 	]/s/^/$n firewalld /p; /^ *\(target\|interfaces\|sources\|services\|ports\):\|^	rule /s/^/$n firewalld /p"
 			for _service in $(printf '%s\n' "$_out" | sed -n 's/^ *services://p' | tr ' ' '\n' | sort -u); do
@@ -32,7 +44,7 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 			[ "$deep" = 1 ] || report_devices
 			;;
 		127 | 252) ;; # not installed, not running
-		*) note firewalld_error "status $?: ${_out##*"$nl"}" ;;
+		*) note firewalld_error "status $firewalld_status: ${_out##*"$nl"}" ;;
 		esac
 	fi
 	_enabled=

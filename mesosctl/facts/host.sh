@@ -121,19 +121,23 @@ for _file in "$S"/upload/*; do
 done
 for _name in $programs; do locate "$_name" || note missing_program "$_name"; done
 if [ -d /etc/needrestart/conf.d ]; then note needrestart 1; fi
+
+# note_python PATH: notes an interpreter's version. Fails if it was built without a library that the runtime needs.
+note_python() {
+	_real=
+	for _file in /usr/bin/python3.9 /usr/bin/python3.11 /usr/bin/python3.12 /usr/bin/python3.13 /usr/bin/python3.14; do
+		# shellcheck disable=SC3013 # dash and bash have it
+		if [ ! -L "$_file" ] && [ ! -L /usr/bin ] && [ "$_file" -ef "$1" ]; then _real=${_real:-$_file}; fi
+	done
+	[ -n "$_real" ] || _real=$(readlink -f "$1")
+	_out=$("$1" -I -S -B -c 'import _bz2, _ctypes, _hashlib, _lzma, _ssl, sys, zlib; print("Python", sys.version.split()[0])' 2>/dev/null) &&
+		note python "$_real $_out"
+}
 if [ "$python" = 1 ]; then
 	_real=
 	for _name in python3 python3.14 python3.13 python3.12 python3.11; do
 		# python3 is usually a link to one of the others
-		if locate $_name && [ "$_path" != "$_real" ]; then
-			_real=
-			for _file in /usr/bin/python3.9 /usr/bin/python3.11 /usr/bin/python3.12 /usr/bin/python3.13 /usr/bin/python3.14; do
-				# shellcheck disable=SC3013 # dash and bash have it
-				if [ ! -L "$_file" ] && [ ! -L /usr/bin ] && [ "$_file" -ef "$_path" ]; then _real=${_real:-$_file}; fi
-			done
-			[ -n "$_real" ] || _real=$(readlink -f "$_path")
-			note python "$_real $("$_path" -V 2>&1)"
-		fi
+		if locate $_name && [ "$_path" != "$_real" ]; then note_python "$_path" || note_python /usr/bin/$_name; fi
 	done
 	if _libc=$(getconf GNU_LIBC_VERSION 2>/dev/null); then
 		note libc "$_libc"

@@ -32,8 +32,8 @@ class Java:
     package: str = setting(
         "auto",
         form.PACKAGE,
-        "The package that provides Java. `auto` is the system's default headless one. With `none`, you install "
-        "Java yourself.",
+        "The package that provides Java. `auto` is the system's default headless one, unless the host has a suitable "
+        "Java. With `none`, you install Java yourself.",
     )
 
 

@@ -42,13 +42,10 @@ def jars(line: str) -> Path:
     return folder
 
 
-def install_java_11() -> Path:
-    """Install Java 11 into the user's cache, and return its JAVA_HOME.
-
-    Debian 11 and Ubuntu 22.04 run their ZooKeeper 3.4 with it. With Java 14 or newer, the client of 3.4 cannot connect.
-    """
-    folder = _find_cache() / "java-11"
-    asyncio.run(install_from_conda_forge(folder, "openjdk=11"))
+def install_java(release: int) -> Path:
+    """Install a release of Java into the user's cache, and return its JAVA_HOME."""
+    folder = _find_cache() / f"java-{release}"
+    asyncio.run(install_from_conda_forge(folder, f"openjdk={release}"))
     return folder
 
 

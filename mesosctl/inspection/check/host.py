@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Iterator
 
 from mesosctl.engine.lock_holder import UNLOCK_ADVICE
 from mesosctl.inspection.check import HostView
 from mesosctl.inspection.check.memory import check_memory
-from mesosctl.model import Role
+from mesosctl.model import Role, TlsPhase
 from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
 from mesosctl.tasks import selinux
@@ -20,13 +19,13 @@ from mesosctl.tasks.mesos import clusterd, interpreter
 from mesosctl.tasks.mesos.python import choose_python, find_python_warning, runs_bundled
 from mesosctl.tasks.packages import tools
 from mesosctl.tasks.system import java
+from mesosctl.tasks.zookeeper.java import OLDEST_JAVA, find_java_home, find_oldest_release
+from mesosctl.tasks.zookeeper.tls import get_phase
 
 DISK_ERROR_BELOW_MB = 500
 """With less free space than this, packages cannot be installed, and services that store data soon fail."""
 DISK_WARNING_BELOW_MB = 2048
 """Less free space than this gets a warning."""
-OLDEST_JAVA = 8
-"""ZooKeeper 3.6 to 3.9 needs Java 8 or later."""
 HARDENING = {
     "fapolicyd": (
         "fapolicyd is running, and by default denies programs and libraries that no rpm installed",
@@ -120,7 +119,7 @@ def _check_python(view: HostView) -> Problem:
     if not python:
         return view.error(
             "python",
-            f"the host has {view.facts.python or 'no Python'}, but the runtime needs 3.11 or newer",
+            f"the host has {view.facts.python or 'no complete Python'}, but the runtime needs 3.11 or newer",
             "install one as python3.11, python3.12 or later, or set another distribution in the inventory",
         )
 
@@ -135,29 +134,33 @@ def _check_python(view: HostView) -> Problem:
     if drawback := find_python_warning(view.facts):
         message, fix = drawback
         return view.warning("python", message, fix)
-    return view.ok("python", version)
+    return view.ok("python", version if python.is_systems else f"{version} at {python.path}")
 
 
 def _check_java(view: HostView) -> Problem:
     """Check that a host which needs Java has a recent enough version, or that `bootstrap` will install Java."""
-    version, package = view.facts.java, view.cluster.java.package
-    if not java.is_needed(view.cluster, view.host, view.facts):
+    cluster, own_java = view.cluster, view.facts.java
+    package = cluster.java.package
+    if not java.is_needed(cluster, view.host, view.facts):
         return view.ok("java", "not needed")
-    if version and parse_java_release(version) < OLDEST_JAVA:
-        return view.error("java", f"Java {version} is too old", f"remove it, or install Java {OLDEST_JAVA} or later")
-    if version:
-        return view.ok("java", version)
+    if home := find_java_home(cluster, view.host, view.facts):
+        return view.ok("java", f"{home}, beside the host's own")
+
+    has_tls = get_phase(cluster) is not TlsPhase.OFF
+    oldest = find_oldest_release(cluster, view.host, view.facts) if has_tls else OLDEST_JAVA
+    if own_java.version and own_java.release < oldest:
+        return view.error("java", f"Java {own_java.version} is too old", f"install Java {oldest} or later as `java`")
+    if own_java.version:
+        return view.ok("java", own_java.version)
+    if own_java.path:
+        return view.warning(
+            "java", f"{own_java.path} does not start with ZooKeeper's options", "reinstall or update it"
+        )
     if package == "none":
         return view.error(
             "java", "Java is not installed, and java.package is none", "install Java, or set java.package: auto"
         )
     return view.ok("java", "will be installed")
-
-
-def parse_java_release(version: str) -> int:
-    """Return the major release of a Java version: 8 for 1.8.0_392, 17 for 17.0.21, and 0 if it cannot be parsed."""
-    match = re.match(r"(?:1\.)?(\d+)", version)
-    return int(match[1]) if match else 0
 
 
 def _check_docker(view: HostView) -> Problem:

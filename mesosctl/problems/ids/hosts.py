@@ -128,6 +128,27 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "docker-forwarding",
+        meaning="The host [routes or bridges traffic](host-changes.md#dockers-first-start) that Docker would drop, "
+        "at once or after a reboot.",
+        advice="Follow the message, or use another host as agent. If your own rules in the chain FORWARD accept that "
+        "traffic, add `--accept docker-forwarding`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "firewall-unsaved",
+        meaning="Docker's first start reloads firewalld, which would close ports or services that are not saved.",
+        advice="Save them with the command in the message. To give them up, add `--accept firewall-unsaved`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "java-replaced",
+        meaning="The host's Java cannot run ZooKeeper, and a second one could become `java` for all programs.",
+        advice="Pin the present one with the command in the message. ZooKeeper then starts the new one by its path. "
+        "To let `java` change, add `--accept java-replaced`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "package-removal",
         meaning="The packages that mesosctl needs conflict with installed ones, which the package manager would "
         "remove. For example, Docker can displace podman.",

@@ -69,7 +69,7 @@ IDS = (
     declare(
         IdKind.PREFLIGHT,
         "java",
-        meaning="Java 8 or later is installed or will be installed, if a service on the host needs it.",
+        meaning="A suitable Java is installed or will be installed, if a service on the host needs it.",
         consequence="ZooKeeper and the original Marathon are Java programs, and do not start without it.",
         advice="Set `java.package: auto` in the inventory to let `mesosctl bootstrap` install Java, or install it "
         "yourself. Remove a version that is too old.",

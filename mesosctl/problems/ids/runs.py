@@ -123,8 +123,8 @@ IDS = (
     declare(
         IdKind.FAILURE,
         "quorum",
-        meaning="A service was not restarted, because too few of the other servers are up to keep a majority (a "
-        "quorum). It keeps running with its old configuration.",
+        meaning="A service was not started or restarted, because too few other servers are up for a majority (a "
+        "quorum). A running one keeps its old configuration.",
         advice="Find the servers that are down with `mesosctl status`, bring them back, and run the same command "
         "again. If their certificates have expired, run `mesosctl bootstrap`.",
     ),

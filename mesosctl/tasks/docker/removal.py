@@ -6,6 +6,7 @@ site has containers or units on it.
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Sequence
 
 from mesosctl.facts import Facts
@@ -15,13 +16,14 @@ from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.types import (
     AroundRestart,
     Command,
+    File,
     Resource,
     Service,
     ServiceRemoved,
     concerns_foreign_service,
 )
 from mesosctl.tasks.common.notes import format_note
-from mesosctl.tasks.docker import daemon_change, daemon_json, restart
+from mesosctl.tasks.docker import daemon_change, daemon_json, first_start, restart
 from mesosctl.templates.filters import sh
 
 
@@ -31,7 +33,7 @@ def adjust_resources(resources: Sequence[Resource], engine: DockerFacts) -> list
         return list(resources)
     if _is_leaving(engine):
         return [item for item in resources if engine.restarting or not concerns_foreign_service(item, revert=True)]
-    return [_make_handover(engine) if _stops_engine(item, engine) else item for item in resources]
+    return [_leave_to_site(item, engine) for item in resources]
 
 
 def build_warnings(cluster: Cluster, facts: Facts) -> list[Resource]:
@@ -50,6 +52,19 @@ def build_warnings(cluster: Cluster, facts: Facts) -> list[Resource]:
 def _is_leaving(engine: DockerFacts) -> bool:
     may_serve_site = engine.site_containers or engine.dependent_units or not engine.version
     return engine.ours or (engine.is_started_by_us and not may_serve_site)
+
+
+def _leave_to_site(item: Resource, engine: DockerFacts) -> Resource:
+    """Return the resource, or its replacement if undoing it would harm a site that keeps the engine."""
+    if isinstance(item, File) and item.path == first_start.get_drop_in_path(engine):
+        return Command(
+            name=f"mesosctl's record of {item.path}",
+            check=f"recorded 'created {item.path}'",
+            apply="false",
+            revert=f"forget 0 'created {item.path}' && forget 0 'created {posixpath.dirname(item.path)}'",
+            purpose=Purpose(Topic.SYSTEM, undo="keep the protection of the host's bridges, because Docker stays"),
+        )
+    return _make_handover(engine) if _stops_engine(item, engine) else item
 
 
 def _stops_engine(item: Resource, engine: DockerFacts) -> bool:

@@ -25,6 +25,7 @@ from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
 from mesosctl.tasks.common import runtime_programs
+from mesosctl.tasks.common.notes import format_note
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.mesos import clusterd, link_scripts, os_packages, sbin, start_scripts
 from mesosctl.tasks.mesos.python import choose_python, platform_of, runs_bundled, runs_mesos
@@ -145,13 +146,17 @@ def _build_linker_configuration(cluster: Cluster) -> Resource:
     return FileReverted(path=LINKER_CONFIG, purpose=_LINKER_PURPOSE)
 
 
-def _list_prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packages]:
-    """Yield the OS packages that the programs need: Python, libraries and openssl."""
+def _list_prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Resource]:
+    """Yield the OS packages that the programs need: Python, libraries and openssl. Another Python gets a note."""
     if not facts.package_manager:
         return
     python = choose_python(facts) if runs_bundled(cluster, host, facts) else None
     if python and python.package:
         yield _install_os_packages(cluster, facts, python.package)
+    elif python and not python.is_systems:
+        is_in_use = f"[ {bundled_release(cluster)}/lib/mesosctl/bin/python3 -ef {sh(python.path)} ]"
+        note = format_note(f"Mesos will run on {python.path}, which is not the system's Python")
+        yield Command(name="Python", check=f"{is_in_use} || {note}", apply=":")
 
     source = cluster.distribution
     if isinstance(source, MesosTarball) and detect_runtime(cluster, source) == APACHE:

@@ -1,6 +1,6 @@
 """Decides which hosts run the bundled runtime, and which Python interpreter runs it on each host.
 
-If a host already has an interpreter that is new enough, the runtime uses that interpreter. Otherwise mesosctl installs
+If a host already has an interpreter that is new enough and complete, the runtime uses it. Otherwise mesosctl installs
 the operating system's Python package.
 """
 
@@ -34,6 +34,11 @@ class Python(NamedTuple):
     path: str
     version: tuple[int, int]
     package: str = ""
+
+    @property
+    def is_systems(self) -> bool:
+        """Whether the interpreter belongs to the operating system."""
+        return self.path.startswith("/usr/bin/")
 
 
 def runs_mesos(host: Host) -> bool:

@@ -18,6 +18,7 @@ from mesosctl.problems import Problem
 from mesosctl.tasks import Effect
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.docker import first_start
 from mesosctl.tasks.firewall import site_services
 from mesosctl.tasks.safety_checks import (
     agents,
@@ -50,6 +51,7 @@ from mesosctl.tasks.safety_checks.check import (
     apply_to_hosts,
     components_of_stages,
 )
+from mesosctl.tasks.system import java
 from mesosctl.tasks.zookeeper import members
 
 
@@ -134,6 +136,8 @@ CHECKS = (
     SafetyCheck("network", apply_to_hosts(network.check_docker_bridges), _SETUP),
     SafetyCheck("packages", apply_to_hosts(packages.find_refusals), _WITH_PACKAGES, needs=[Extra.PACKAGES]),
     SafetyCheck("Docker", apply_to_hosts(docker.find_refusals), components_of_stages("packages")),
+    SafetyCheck("Docker's first start", apply_to_hosts(first_start.find_refusals), frozenset({"docker"})),
+    SafetyCheck("Java", apply_to_hosts(java.find_refusals), frozenset({"java"})),
     SafetyCheck(
         "ZooKeeper's servers", apply_to_ensembles(zookeeper.find_refusals), _SETUP | components_of_stages("zookeeper")
     ),

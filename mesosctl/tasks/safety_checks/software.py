@@ -48,8 +48,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             yield Problem(
                 "mesos-python",
                 (host.name,),
-                f"the runtime needs Python 3.11 or newer, and neither the host nor {host_facts.os_id or 'its system'} "
-                f"{host_facts.os_version} has one",
+                "the runtime needs Python 3.11 or newer with ssl, ctypes, zlib, bz2 and lzma, and neither the host nor "
+                f"{host_facts.os_id or 'its system'} {host_facts.os_version} has one",
                 "install Python as python3.11, python3.12 or later, or set another distribution in the inventory",
             )
 

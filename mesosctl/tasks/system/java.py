@@ -1,21 +1,24 @@
 """Installs a Java runtime on the hosts that run ZooKeeper or Apache's Marathon.
 
-ZooKeeper 3.6 to 3.9 need Java 8 or later. The inventory's `java.package` chooses the package. The value `auto` picks
-the default package for the host's operating system, and `none` installs nothing.
+The inventory's `java.package` chooses the package, and `none` installs nothing. With `auto`, a host keeps its own Java
+if that is suitable. Otherwise it gets its system's default package, which ZooKeeper then starts by its path.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
+
 from mesosctl.facts import Facts
+from mesosctl.facts.java import find_java_service
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.mesos.python import runs_bundled
+from mesosctl.tasks.zookeeper.java import choose_default_package, find_java_home, find_oldest_release, needs_second_java
+from mesosctl.templates.filters import sh
 
 TITLE = "Java"
-
-FEDORA_WITHOUT_JAVA_21 = 45
-"""The first release of Fedora that has no package of Java 21."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -24,7 +27,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     `may_go_early` allows Java to be installed together with the packages of an earlier step, which saves a run of the
     package manager.
     """
-    package = cluster.java.package if cluster.java.package != "auto" else choose_default_package(facts)
+    package = _choose_package(cluster, host, facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
         return []
     return [
@@ -37,23 +40,44 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
 
 
+def _choose_package(cluster: Cluster, host: Host, facts: Facts) -> str:
+    """Return the package that a host must have, or `none`."""
+    if cluster.java.package != "auto":
+        return cluster.java.package
+
+    package = choose_default_package(facts)
+    if not facts.java.path or find_java_home(cluster, host, facts):
+        return package
+    # A package that is there stays among the resources, so that `reset` and `upgrade` know it.
+    return package if package in facts.mesos.packages or package in facts.installed_packages else "none"
+
+
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse to install a second Java if the host's other programs would then get it as `java`."""
+    for name, host_facts in facts.items():
+        host, java = cluster.host(name), host_facts.java
+        if not (
+            java.replaceable and is_needed(cluster, host, host_facts) and needs_second_java(cluster, host, host_facts)
+        ):
+            continue
+
+        command = f"sudo update-alternatives --set java {sh(java.replaceable)}"
+        if not java.is_alternative:
+            command = f"sudo update-alternatives --install /usr/bin/java java {sh(java.replaceable)} 1; {command}"
+        fault = f"is version {java.release}" if java.release else "is incomplete, too old or closed to other accounts"
+        yield Problem(
+            "java-replaced",
+            (name,),
+            f"{find_java_service(cluster, host)} needs Java {find_oldest_release(cluster, host, host_facts)} or later "
+            f"here, and the host's {fault}. Installing {choose_default_package(host_facts)} could replace "
+            "/usr/bin/java for all programs",
+            f"to keep it for the other programs, run on the host: `{command}`",
+            may_be_accepted=True,
+        )
+
+
 def is_needed(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Whether a host needs Java. Marathon needs none if it is mesosctl's own ("bundled") version, which is in
     Python.
     """
     return host.has(Role.ZOOKEEPER) or (host.has(Role.MARATHON) and not runs_bundled(cluster, host, facts))
-
-
-def choose_default_package(facts: Facts) -> str:
-    """Return the name of the headless Java runtime in the host's operating system release."""
-    if facts.family != "redhat":
-        return "default-jre-headless"
-    if facts.os_id == "amzn":
-        return "java-17-amazon-corretto-headless"
-
-    release = int(facts.os_version.partition(".")[0] or 0)
-    if facts.os_id == "fedora":
-        version = "21" if release < FEDORA_WITHOUT_JAVA_21 else "25"
-    else:
-        version = {7: "1.8.0", 8: "17", 9: "17"}.get(release, "21")
-    return f"java-{version}-openjdk-headless"

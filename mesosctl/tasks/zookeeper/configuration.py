@@ -22,6 +22,7 @@ from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.zookeeper import place, scripts, snapshots, tls
+from mesosctl.tasks.zookeeper.java import find_java_home
 from mesosctl.tasks.zookeeper.package import build_class_path, locate_faulty_jar
 from mesosctl.templates import render
 
@@ -84,7 +85,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *tls.build_files(cluster, host),
         *_build_zoo_cfg_files(cluster, facts, place_before_move),
         *unused_tls_files,
-        *_build_java_files(cluster, facts),
+        *_build_java_files(cluster, host, facts),
         _build_myid_file(host, place_before_move or place.get_declared_place(cluster)),
         *_build_service_files(cluster, facts),
         *scripts.build_files(cluster, host, facts, zoo_cfg=ZOO_CFG, launcher=LAUNCHER),
@@ -189,10 +190,13 @@ def _map_directories_to_keys(cluster: Cluster) -> dict[str, str]:
     return keys
 
 
-def _build_java_files(cluster: Cluster, facts: Facts) -> list[File]:
+def _build_java_files(cluster: Cluster, host: Host, facts: Facts) -> list[File]:
     """Return the JVM's options, and log rotation settings for both logging libraries that ZooKeeper releases use."""
     process = _build_process_settings(cluster, facts)
-    return [_render_file(path, process) for path in JAVA_FILES]
+    java_home = find_java_home(cluster, host, facts)
+    return [
+        File(path=path, content=render(path, process, java_home=java_home), notify=(SERVICE,)) for path in JAVA_FILES
+    ]
 
 
 def _build_service_files(cluster: Cluster, facts: Facts) -> list[File]:

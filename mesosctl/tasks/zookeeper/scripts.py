@@ -13,6 +13,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, FileReverted
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.zookeeper import package, service, tls
+from mesosctl.tasks.zookeeper.java import find_java_home
 from mesosctl.templates import render
 
 SERVER_SCRIPT = "/usr/local/bin/zkServer.sh"
@@ -26,6 +27,7 @@ def build_files(cluster: Cluster, host: Host, facts: Facts, *, zoo_cfg: str, lau
     """Return the scripts and their settings files. A script is left out if it would overwrite somebody else's file."""
     has_systemd = facts.init == "systemd"
     class_path = ":".join([CLIENT_CONF, *package.list_jars(cluster, facts, with_tls=True)])
+    java_home = find_java_home(cluster, host, facts)
 
     server_script = render(
         SERVER_SCRIPT,
@@ -33,12 +35,14 @@ def build_files(cluster: Cluster, host: Host, facts: Facts, *, zoo_cfg: str, lau
         launcher=launcher,
         has_systemd=has_systemd,
         class_path=class_path,
+        java_home=java_home,
         log=service.log_file(cluster),
     )
     client_script = render(
         CLIENT_SCRIPT,
         zoo_cfg=zoo_cfg,
         truststore=tls.TRUSTSTORE,
+        java_home=java_home,
         address=bracket_ipv6(host.address),
         class_path=class_path,
     )

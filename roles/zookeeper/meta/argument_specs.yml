@@ -71,8 +71,8 @@ argument_specs:
             options:
               package:
                 type: str
-                description: The package that provides Java. C(auto) is the system's default headless one.
-                  With C(none), you install Java yourself.
+                description: The package that provides Java. C(auto) is the system's default headless one,
+                  unless the host has a suitable Java. With C(none), you install Java yourself.
                 default: auto
           zookeeper:
             type: dict

@@ -28,7 +28,7 @@ from mesosctl.tasks.safety_checks import zookeeper_versions
 from mesosctl.tasks.zookeeper import configuration, package, scripts, service, snapshots, tls
 from tests.helpers.ports import free_port
 from tests.helpers.waiting import wait_until_started
-from tests.integration.zookeeper_jars import DEBIAN, LINES, install_java_11, jars
+from tests.integration.zookeeper_jars import DEBIAN, LINES, install_java, jars
 from tests.integration.zookeeper_session import connected
 from tests.unit.engine.zookeeper_facts import FUNCTIONS
 
@@ -147,8 +147,8 @@ def start_and_write(servers: list[Server], line: str) -> None:
 
 @pytest.mark.parametrize("line", LINES)
 def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server], monkeypatch) -> None:
-    if line == "3.4":
-        monkeypatch.setenv("JAVA_HOME", str(install_java_11()))
+    if line == "3.4":  # its client cannot connect with Java 14 or newer
+        monkeypatch.setenv("JAVA_HOME", str(install_java(11)))
     start_and_write(servers, line)
     for server in servers:
         with server.client() as client:

@@ -100,7 +100,7 @@ def test_looking_for_a_firewall_starts_no_program(tmp_path: Path) -> None:
     script = files("mesosctl.facts").joinpath("firewall.sh").read_text()
     head = f"PATH={tmp_path} S={tmp_path} firewall=1 firewall_names=h.example; set -x\n"
     trace = subprocess.run(["sh", "-c", head + script], capture_output=True, text=True, check=True).stderr
-    assert {line.split()[1] for line in trace.splitlines() if not line.endswith("=")} == {"["}
+    assert {line.split()[1] for line in trace.splitlines() if not line.endswith("=")} == {"[", "firewalld_runs"}
 
 
 @pytest.mark.parametrize("active", [UFW, FIREWALLD])

@@ -22,4 +22,4 @@ def test_other_failures_keep_their_fix() -> None:
 def test_a_missing_module_is_not_blamed_on_a_flag():
     error = make_crash_loop_error("h1", "marathon", ["ModuleNotFoundError: No module named 'mesosctl.runtime.x'"])
     assert error.cause == "keeps-ending"
-    assert "a file of the runtime is missing" in error.fix
+    assert "the runtime or its Python is incomplete" in error.fix

@@ -22,6 +22,7 @@ from mesosctl.facts import Facts, ListeningPort, Mount, make_typical_facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.facts.firewall import FirewallFacts
+from mesosctl.facts.java import JavaFacts
 from mesosctl.facts.network import Interface, IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.package_sources import SourceFacts, SourceResult
@@ -31,7 +32,6 @@ from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection.check import CHECKS, get_check_id, repair
 from mesosctl.inspection.check.all_checks import run_all_checks, run_fault_checks
-from mesosctl.inspection.check.host import parse_java_release
 from mesosctl.inspection.doctor import causes
 from mesosctl.model import (
     Authentication,
@@ -70,7 +70,7 @@ GOOD = replace(
     make_typical_facts("debian"),
     memory_mb=8192,
     disk_free_mb={"/": 50000},
-    java="17.0.9",
+    java=JavaFacts(path="/usr/bin/java", version="17.0.9"),
     docker="20.10.24",
     cgroup="v2",
     time_synchronised=True,
@@ -228,9 +228,16 @@ TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
     ("python", "a1", {"pythons": ()}, Severity.WARNING, "python3.11 is not installed yet"),
     ("python", "a1", {"os_version": "11", "pythons": (("/usr/bin/python3.9", "3.9.2"),)}, Severity.ERROR, "3.9.2"),
     ("python", "a1", {"pythons": (("/opt/python3.13", "3.13.1"),)}, Severity.OK, "3.13.1"),
-    ("java", "m1", {"java": ""}, Severity.OK, "will be installed"),
-    ("java", "m1", {"java": "1.7.0_80"}, Severity.ERROR, "too old"),
-    ("java", "a1", {"java": "1.7.0_80"}, Severity.OK, "not needed"),
+    ("java", "m1", {"java": JavaFacts()}, Severity.OK, "will be installed"),
+    ("java", "m1", {"java": JavaFacts(path="/usr/bin/java")}, Severity.OK, "beside the host's own"),
+    (
+        "java",
+        "m1",
+        {"java": JavaFacts(path="/usr/bin/java"), "enabled": frozenset({"zookeeper"})},
+        Severity.WARNING,
+        "does not start",
+    ),
+    ("java", "a1", {"java": JavaFacts(version="1.7.0_80")}, Severity.OK, "not needed"),
     ("docker", "a1", {"docker": ""}, Severity.OK, "will be installed"),
     ("docker", "m1", {"docker": ""}, Severity.OK, "not needed"),
     ("memory", "m1", {"memory_mb": 1024}, Severity.WARNING, "1024 MB; the host's roles need about 2176 MB"),
@@ -418,7 +425,8 @@ def test_a_loopback_listener_is_not_mistaken_for_a_firewall() -> None:
 @pytest.mark.parametrize(
     ("made", "host", "facts", "check", "says"),
     [
-        (cluster(java=Java(package="none")), "m1", {"java": ""}, "java", "java.package is none"),
+        (cluster(java=Java(package="none")), "m1", {"java": JavaFacts()}, "java", "java.package is none"),
+        (cluster(java=Java(package="none")), "m1", {"java": JavaFacts(version="1.7.0_80")}, "java", "too old"),
         (cluster(docker=DockerSettings(source="none")), "a1", {"docker": ""}, "docker", "docker.source is none"),
         (cluster(hosts_file=False), "m1", {"names": {"a1": ()}}, "names", "a1 cannot be resolved"),
     ],
@@ -455,7 +463,7 @@ def test_a_host_that_is_down_is_not_blamed_on_a_firewall() -> None:
 
 
 def test_java_releases() -> None:
-    assert [parse_java_release(text) for text in ("1.8.0_392", "17.0.21.1", "11", "odd")] == [8, 17, 11, 0]
+    assert [JavaFacts(version=text).release for text in ("1.8.0_392", "17.0.21.1", "11", "odd")] == [8, 17, 11, 0]
 
 
 def test_callers_of_the_ports() -> None:

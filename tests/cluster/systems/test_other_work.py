@@ -1,0 +1,143 @@
+"""Three bare hosts behind a proxy keep their other work through an installation, a reboot and a reset.
+
+h1 bridges guests, h2 has a service on Java 8 and an incomplete Python, and h3 routes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from mesosctl.lab import ImageKind, load
+from tests.cluster.apt import INSTALL
+from tests.cluster.conftest import page
+from tests.cluster.labs import initialized
+from tests.conftest import temporary_lab
+from tests.helpers.sites import lab_proxy
+from tests.helpers.tiers.demo import APP
+from tests.helpers.waiting import eventually, is_listening
+from tests.integration.zookeeper_jars import install_java, jars
+
+pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(2400)]
+
+SITE_WORK = Path(__file__).with_name("site_work.sh").read_text()
+ROLES = dict.fromkeys(("h1", "h2", "h3"), "zookeeper master marathon agent")
+
+
+def add_work(cluster, host, *functions):
+    for function in functions:
+        cluster.sh(host, f"set -- {function}\n{SITE_WORK}")
+
+
+def add_java_8(cluster, host):
+    archive = subprocess.run(["tar", "-cC", install_java(8).parent, "java-8"], capture_output=True, check=True).stdout
+    cluster.lab.exec(host, ["tar", "-xC", "/opt"], stdin=archive).check_returncode()
+    add_work(cluster, host, "add_billing")
+
+
+def reaches(cluster, host, address):
+    return cluster.lab.exec(host, ["ip", "netns", "exec", "vm1", "ping", "-c1", "-W3", address]).returncode == 0
+
+
+def assert_site_works(cluster):
+    assert reaches(cluster, "h1", "192.168.77.2")
+    assert not reaches(cluster, "h1", "192.168.78.3"), "h1 has become a router"
+    assert reaches(cluster, "h3", "192.168.77.2")
+    assert reaches(cluster, "h3", "192.168.78.3")
+    cluster.sh("h2", "systemctl restart billing")
+    eventually(lambda: is_listening(cluster.entry("h2"), 9111))
+
+
+def follow_advice(cluster, **expected):
+    """Check that `bootstrap` is refused with these ids by host, and run the commands that it prints."""
+    message = " ".join(cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr.split())
+    refusals = re.findall(r"- (h\d): .*? \[([a-z-]+)\] .*?`(.*?)`", message)
+    assert {host: id for host, id, _ in refusals} == expected, message
+    for host, _, command in refusals:
+        cluster.sh(host, f"! command -v dockerd && {command}")
+
+
+def reboot(cluster):
+    cluster.lab.stop(*ROLES)
+    cluster.lab.start(*ROLES)
+    for host in ROLES:
+        cluster.sh(host, "systemctl is-system-running --wait")
+
+
+def serves_nginx(cluster):
+    tasks = cluster.report("app", "show", "nginx")["app"]["tasks"]
+    return any(
+        "Welcome to nginx!" in page(f"http://{cluster.entry(task['host'])}:{task['ports'][0]}") for task in tasks
+    )
+
+
+def test_the_sites_work_survives(state_home, tmp_path):
+    with (
+        temporary_lab("work", 3, ImageKind.PLAIN) as lab,
+        lab_proxy.running(lab.host("h1").address, tmp_path / "proxy") as proxy,
+    ):
+        lab_proxy.cut_off(lab)
+        cluster = initialized(lab, ROLES, tmp_path / "inventory.yaml")
+        cluster.edit(lambda document: document.update(proxy=proxy.url))
+        add_work(cluster, "h1", "add_guests")
+        add_work(cluster, "h2", "add_incomplete_python")
+        add_work(cluster, "h3", "add_guests", "add_routing")
+        add_java_8(cluster, "h2")
+        assert_site_works(cluster)
+
+        follow_advice(cluster, h2="java-replaced", h3="docker-forwarding")
+        cluster.mesosctl("bootstrap", "--yes")
+        assert_site_works(cluster)
+
+        cluster.mesosctl("start-cluster")
+        load(lab, "nginx")
+        cluster.mesosctl("app", "apply", "--yes", str(APP))
+        eventually(lambda: serves_nginx(cluster))
+        cluster.comes_to_break(set())
+        assert "zookeeper" in cluster.sh("h2", "zkCli.sh ls /")
+        assert_site_works(cluster)
+
+        reboot(cluster)
+        cluster.green_status()
+        eventually(lambda: serves_nginx(cluster))
+        cluster.mesosctl("plan")
+        assert_site_works(cluster)
+
+        cluster.mesosctl("reset", "--data", "--yes-really", lab.name)
+        assert_site_works(cluster)
+        reboot(cluster)
+        assert_site_works(cluster)
+
+
+def test_apaches_zookeeper_runs_with_tls_on_the_hosts_java_8_and_firewalld_keeps_its_ports(state_home, tmp_path):
+    release = tmp_path / "apache-zookeeper-3.6.2-bin.tar.gz"
+    with tarfile.open(release, "w:gz", compresslevel=1) as archive:
+        archive.add(jars("3.6"), "apache-zookeeper-3.6.2-bin/lib")
+    tarball = {"location": str(release), "sha256": hashlib.sha256(release.read_bytes()).hexdigest()}
+
+    with temporary_lab("java8", 1, ImageKind.PLAIN) as lab:
+        cluster = initialized(lab, {"h1": ROLES["h1"]}, tmp_path / "inventory.yaml")
+        cluster.edit(lambda document: document.update(zookeeper={"tarball": tarball}))
+        add_java_8(cluster, "h1")
+        cluster.sh("h1", f"{INSTALL} firewalld && systemctl start firewalld")
+        cluster.sh("h1", "firewall-cmd --add-port=9111/tcp && firewall-cmd --add-service=imaps")
+        cluster.sh("h1", "firewall-cmd --add-rich-rule='rule family=ipv4 source address=10.99.0.1 reject'")
+        cluster.sh("h1", "firewall-cmd --direct --add-rule ipv4 filter INPUT 0 -s 10.99.0.2 -j DROP")
+        alternatives = cluster.sh("h1", "update-alternatives --query java")
+
+        follow_advice(cluster, h1="firewall-unsaved")
+        done = cluster.mesosctl("bootstrap", "--yes")
+        assert all(banned in done.stdout + done.stderr for banned in ("10.99.0.1", "10.99.0.2"))
+        cluster.mesosctl("start-cluster")
+        cluster.comes_to_break(set())
+        cluster.mesosctl("plan")
+
+        assert is_listening(cluster.entry("h1"), 9111)
+        assert cluster.sh("h1", "update-alternatives --query java") == alternatives
+        cluster.sh("h1", "grep -q ssl.trustStore /etc/zookeeper/conf/zoo.cfg && zkCli.sh ls /")
