@@ -33,6 +33,7 @@ from mesosctl.tasks.mesos import os_packages
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.packages.tools import PROGRAMS
 from tests.helpers.sites.authority import Authority
+from tests.helpers.sites.host_differences import DECLARED
 from tests.unit.components.made_up import KEYS, facts_of
 
 PAGE = Path(__file__).parents[3] / "docs/reference/host-changes.md"
@@ -199,3 +200,8 @@ def test_a_new_file_and_a_stale_row_are_noticed(rendered):
     new = ["/etc/cron.d/mesosctl", "/usr/local/sbin/mesos-new", "/var/lib/mesos-new/"]
     assert find_missing_rows(files.union(new), listed) == new
     assert find_stale_rows(files - {"/etc/hosts"}, listed) == ["/etc/hosts"]
+
+
+def test_the_page_mentions_every_declared_difference_of_a_whole_host():
+    text = " ".join(PAGE.read_text().split())
+    assert [entry.mention for entry in DECLARED if entry.mention not in text] == []
