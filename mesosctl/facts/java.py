@@ -6,6 +6,7 @@ import re
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import MesosKind
 from mesosctl.support.frozen import frozen
 
 
@@ -34,7 +35,7 @@ def find_java_service(cluster: Cluster, host: Host) -> str:
     """Return the first of the host's services that may need Java, or ""."""
     if host.has(Role.ZOOKEEPER):
         return "zookeeper"
-    return "marathon" if host.has(Role.MARATHON) and cluster.distribution != "bundled" else ""
+    return "marathon" if host.has(Role.MARATHON) and cluster.mesos_kind is not MesosKind.BUNDLED else ""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
