@@ -40,7 +40,8 @@ def ask_without_failing(
 ) -> tuple[dict[str, PrintedValues], dict[str, HostFailure]]:
     """Run scripts like `ask`, and return the answers and the failures by host name.
 
-    The run's report and the progress display are left alone, and the hosts need not belong to the run.
+    The run's report and the progress display are left alone, and the hosts need not belong to the run. After a lost
+    connection, a host gets one new login and the same script again.
     """
     answers: dict[str, PrintedValues] = {}
     failures: dict[str, HostFailure] = {}
@@ -52,7 +53,9 @@ def ask_without_failing(
             failures[host.name] = to_host_failure(error, run.mask)
 
     run.on_hosts("", hosts, work, shown=False)
-    return answers, failures
+    lost = [host for host in hosts if host.name in failures and failures[host.name].cause == "connection-lost"]
+    run.on_hosts("", lost, work, shown=False)
+    return answers, {name: failure for name, failure in failures.items() if name not in answers}
 
 
 def ask_one(

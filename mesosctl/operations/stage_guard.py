@@ -15,10 +15,12 @@ from mesosctl.tasks import Stage
 
 CONFIRM = Stage("confirm", "Check that the cluster still works", components=())
 """A failed check between two stages, or after the last one, is shown under this stage."""
+NOT_CHECKED = "not-checked"
+"""The cause of a failure that means that a check got no answer. The change itself may be harmless."""
 
 
 class RunStopped(Exception):
-    """A run has broken the cluster, and must not continue. The reason is already in the run's report."""
+    """A run may have broken the cluster, and must not continue. The reason is already in the run's report."""
 
 
 class StageGuard(Protocol):

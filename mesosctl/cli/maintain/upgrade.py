@@ -46,7 +46,9 @@ FINALIZE_COMMAND = "mesosctl upgrade --finalize"
     "--accept",
     "accepted",
     metavar="ID",
-    type=click.Choice(["downgrade", "lost-service", "lost-offers", "lost-launch", "lost-tasks", "lost-apps"]),
+    type=click.Choice(
+        ["downgrade", "lost-service", "lost-offers", "lost-launch", "lost-tasks", "lost-apps", "not-checked"]
+    ),
     multiple=True,
     help="Continue despite the loss with this id, which a failed upgrade has reported. With `downgrade`, install this "
     "mesosctl's version although the cluster runs a newer one. Repeatable.",

@@ -137,16 +137,16 @@ def _find_agents_losing_tasks(context: ClusterReader, lost_hosts: Collection[str
 
 def await_working(
     context: ClusterReader, expected: Mapping[str, WorkingApp], *, excluded_hosts: Collection[str]
-) -> None:
+) -> dict[str, WorkingApp]:
     """Poll Marathon until each of the `expected` apps has been seen working once.
 
     Raises MesosctlError if some apps do not work within `SETTLE_SECONDS`. If the only open question is whether the
     ingress serves some URLs, the wait ends with a warning after `REPORT_SECONDS`. The `excluded_hosts` are not
-    contacted.
+    contacted. Returns the apps that stay unchecked because SSH has lost the hosts of Marathon.
     """
     hosts = listing.select_marathon_hosts(context, excluded_hosts=excluded_hosts)
     if not (hosts and expected):
-        return
+        return {}
 
     began = time.monotonic()
     has_announced_wait = False
@@ -158,14 +158,14 @@ def await_working(
         else:
             pending = dict.fromkeys(pending, current)
         if not pending:
-            return
+            return {}
 
         waited = time.monotonic() - began
         if waited >= REPORT_SECONDS and not any(shortfall.is_certain for shortfall in pending.values()):
             context.events.warn(
                 "\n".join(["warning: cannot tell whether these are still served:", *_format_shortfalls(pending)])
             )
-            return
+            return {} if isinstance(current, Listing) else {id: expected[id] for id in pending}
         if waited >= SETTLE_SECONDS:
             raise _make_broken_apps_error(
                 context, {id: shortfall for id, shortfall in pending.items() if shortfall.is_certain}

@@ -112,8 +112,8 @@ class Dependents:
         named = {*self._ids_with_losses, *self.impact.interrupted}
         return after.select_working_apps(self.context, earlier, self.inherited, named=named, lost=self.lost)
 
-    def await_working(self, edited_cluster: Cluster | None) -> None:
-        """Wait until the apps that worked before the operation work again.
+    def await_working(self, edited_cluster: Cluster | None) -> dict[str, WorkingApp]:
+        """Wait until the apps that worked before the operation work again. Return those that could not be checked.
 
         Raises MesosctlError if an app does not recover, unless the plan has warned about that app. If the operation has
         rewritten the inventory, `edited_cluster` is the cluster that the new inventory declares.
@@ -122,7 +122,8 @@ class Dependents:
             from mesosctl.operations.dependents import after
 
             context = self.context.with_cluster(edited_cluster) if edited_cluster else self.context
-            after.await_working(context, expected, excluded_hosts={*self.lost, *self.impact.leaving})
+            return after.await_working(context, expected, excluded_hosts={*self.lost, *self.impact.leaving})
+        return {}
 
     def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
         """Call `restart`, which restarts Docker on the host, and wait for the apps to recover.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from mesosctl.clients.master import LastStatus
@@ -30,6 +31,10 @@ class AgentRestarts:
 
     judge: Judge
     store_baseline: Callable[[], None]
+    lacks_answers: Callable[[], bool]
+    """Tells whether an unanswered question forbids further restarts."""
+    has_held_back: bool = False
+    """Whether an agent was not restarted for that reason."""
     faults: Faults = field(default_factory=dict)
     """Once there is a fault, only the agents that an earlier run has broken may restart."""
     _task_statuses: Mapping[str, LastStatus] | None = None
@@ -50,10 +55,15 @@ class AgentRestarts:
 
     def admit(self, names: Sequence[str]) -> Sequence[str]:
         admitted = [name for name in names if not self.faults or self._may_be_broken(name)]
-        unchecked = self.judge.baseline.unchecked_agents
-        for name in admitted:
-            unchecked[name] = sorted({*unchecked.get(name, ()), *self._list_promised_tasks(name)})
+        baseline = self.judge.baseline
+        earlier = baseline.unchecked_agents
+        promised = {name: sorted({*earlier.get(name, ()), *self._list_promised_tasks(name)}) for name in admitted}
+        baseline.unchecked_agents = earlier | promised
         self.store_baseline()
+        if admitted and self.lacks_answers():
+            baseline.unchecked_agents, self.has_held_back = earlier, True
+            return []
+
         self.judge.expect_restarts()
         return admitted
 
@@ -71,7 +81,7 @@ class AgentRestarts:
         faults |= judge.drop_accepted(self._find_ended_tasks(names))
 
         self.faults |= faults
-        if not faults:
+        if not (faults or self.lacks_answers()):
             for name in names:
                 del baseline.unchecked_agents[name]
 
@@ -136,8 +146,12 @@ class AgentRestarts:
 
     def _fetch_task_statuses(self) -> Mapping[str, LastStatus]:
         observer = self.judge.observer
+        with suppress(MesosctlError):
+            return observer.fetch_task_statuses()
+
+        observer.observe(())  # logs in again, and finds a new leader
         try:
             return observer.fetch_task_statuses()
         except MesosctlError as error:
-            observer.note(f"it was not checked whether the agents keep their tasks: {error.what}")
+            self.judge.note_silent_master(f"it was not checked whether the agents keep their tasks: {error.what}")
             return {}

@@ -62,6 +62,8 @@ class Baseline(msgspec.Struct, kw_only=True):
     revision: int = 0
     keepers: set[str] = set()
     """The servers that have been given a copy."""
+    has_failed: bool = True
+    """Whether the last check found a fault. If not, the change is merely unchecked. Release 0.10 does not store it."""
     abilities: set[Ability] = set()
     apps: dict[str, WorkingApp] = {}
     launches: dict[str, bool] = {}

@@ -4,7 +4,10 @@ A run may find the baseline of an earlier run that failed or was interrupted. Tw
 
 - The run changes no service's files, so it *repeats* the earlier one. It must not spread the damage, and therefore
   checks the whole baseline before it restarts anything.
-- The run changes files, so it may be the repair. The faults that it has inherited then fail it only at its end.
+- The run changes files of a broken cluster, so it may be the repair. The faults that it has inherited then fail it only
+  at its end. If the earlier change was merely unchecked and proves harmless, the run has all the usual stops.
+
+A question that gets no answer stops any run but a repair, and its subject stays in the baseline for the next run.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ from mesosctl.model.report import Action, HostFailure, Report, Status
 from mesosctl.operations import hooks
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import after
+from mesosctl.operations.dependents.listing import WorkingApp
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.regressions import baseline as baselines
 from mesosctl.operations.regressions import messages
@@ -29,11 +33,12 @@ from mesosctl.operations.regressions.baseline import OFFER_KINDS, Ability, Basel
 from mesosctl.operations.regressions.expectations import Expectations
 from mesosctl.operations.regressions.judge import Judge
 from mesosctl.operations.regressions.observer import Observer
-from mesosctl.operations.stage_guard import CONFIRM, RunStopped
+from mesosctl.operations.stage_guard import CONFIRM, NOT_CHECKED, RunStopped
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks import Stage, identity
 from mesosctl.tasks.mesos.service import AGENT, MASTER
+from mesosctl.tasks.record.revision import BASELINE
 
 
 class Guard:
@@ -42,7 +47,7 @@ class Guard:
     def __init__(self, context: ClusterReader, dependents: Dependents, run: Run, changes: ServiceChanges) -> None:
         stored = baselines.find_stored(run.cluster, context.facts)
         self._context, self._dependents = context, dependents
-        self._baseline = deepcopy(stored) or Baseline(id=run.report.run_id)
+        self._baseline = deepcopy(stored) or Baseline(id=run.report.run_id, has_failed=False)
         self._stored = stored
         self._has_inherited = stored is not None
         self._is_repeat = self._has_inherited and not changes.reconfigured
@@ -50,10 +55,16 @@ class Guard:
         self._observer = Observer(context, run, run.cluster)
         self._expectations = Expectations(self._observer, self._baseline)
         self._judge = Judge(self._observer, self._baseline, self._expectations)
-        self._agents = AgentRestarts(self._judge, self._store)
+        self._agents = AgentRestarts(self._judge, self._store, self._lacks_answers)
         self._needs_check = False
         self._has_passed = False
         self._take_baseline(changes)
+
+        is_further_edit = self._has_inherited and not self._is_repeat
+        self._may_be_repair = is_further_edit and self._check_earlier_change(changes)
+        self._store()
+        # The earlier change itself may be why there is no answer, and that must not block its revert.
+        self._needs_answers = not (self._may_be_repair or (is_further_edit and self._observer.unanswered))
 
     def _take_baseline(self, changes: ServiceChanges) -> None:
         context, baseline = self._context, self._baseline
@@ -78,10 +89,25 @@ class Guard:
                 baseline.unchecked_agents[name] = []
 
         self._dependents.lost = {*self._dependents.lost, *self._observer.dead_agents}
-        if baseline.apps and self._accepts_lost_apps():
+        if baseline.apps and self._accepts(messages.LOST_APPS):
             self._dependents.inherited = {}
         baseline.apps = self._dependents.select_working()
-        self._store()
+
+    def _check_earlier_change(self, changes: ServiceChanges) -> bool:
+        """Return whether the earlier change has done harm. If not, its agents lose the right to restart in any case."""
+        baseline, judge = self._baseline, self._judge
+        if baseline.has_failed or judge.inherited_faults:
+            return True
+        if judge.await_launch(list(baseline.unchecked_agents) or self._list_agents()):
+            return True
+
+        judge.has_launched = False  # the new settings need their own test
+        baseline.unchecked_agents = {
+            name: tasks
+            for name, tasks in baseline.unchecked_agents.items()
+            if (name, AGENT) not in changes.reconfigured
+        }
+        return False
 
     # During a run
 
@@ -108,6 +134,7 @@ class Guard:
         services = {item.name for items in resources.values() for item in items if isinstance(item, Service)}
         if services and AGENT not in services:
             self._store()
+        self._stop_if_unanswered(stage)
         self._judge.expect_restarts()
 
         # The diffs show which settings change.
@@ -123,12 +150,13 @@ class Guard:
             failed_hosts = self._read_results(stage_run, keeps_diffs=wants_diffs)
 
         self._add_change_to_failures(failed_hosts)
-        may_be_repair = self._has_inherited and not self._is_repeat
-        if not may_be_repair:
+        if not self._may_be_repair:
             self._stop_for(self._agents.faults, stage)
             if failed_hosts:
-                self._store()
+                self._store(has_failed=True)
                 raise RunStopped
+        if self._agents.has_held_back:
+            self._stop_if_unanswered(stage)
 
     def check_result(self) -> None:
         judge, baseline = self._judge, self._baseline
@@ -199,12 +227,25 @@ class Guard:
             return
 
         run, names = self._observer.run, {ability.host for ability in faults}
-        self._store()
+        self._store(has_failed=True)
         hosts = [host for host in run.alive if host.name in names] or run.alive
         failure = messages.make_failure(self._observer, self._baseline, faults, [host.name for host in hosts])
         for host in hosts:
             run.fail(host, stage.name, failure)
         raise RunStopped
+
+    def _lacks_answers(self) -> bool:
+        return bool(self._observer.unanswered) and self._needs_answers and not self._accepts(NOT_CHECKED)
+
+    def _stop_if_unanswered(self, stage: Stage) -> None:
+        """If an unanswered question forbids further changes, fail the run's hosts and raise RunStopped."""
+        if self._lacks_answers():
+            self._store()
+            for host in self._observer.run.alive:
+                self._observer.run.fail(
+                    host, stage.name, messages.make_unchecked_failure(self._observer, self._baseline)
+                )
+            raise RunStopped
 
     # After the runs
 
@@ -216,9 +257,9 @@ class Guard:
 
         due = self._expectations.select_due(baseline.abilities)
         working = {ability for ability, state in judge.observations.items() if not state.fault}
-        # Offers and launches leave no observation. They have passed if they were due.
+        # Offers and launches leave no observation. They have passed if they were due, and the master has answered.
         probed = {ability for ability in due if ability.kind in (*OFFER_KINDS, Kind.LAUNCHES)}
-        unconfirmed = baseline.abilities - working - probed
+        unconfirmed = baseline.abilities - working - (set() if judge.is_master_silent else probed)
         postponed = {item: judge.observations[item].fault for item in unconfirmed & judge.observations.keys()}
         for problem, _ in messages.group_faults(postponed):
             reason = "it, or a server that it needs, is stopped or may not have the new settings yet"
@@ -227,17 +268,24 @@ class Guard:
             )
 
         if not report.failed:
-            self._await_apps(edited_cluster)
-            baseline.apps = {}
-        elif not self._has_inherited:
+            baseline.apps = self._await_apps(edited_cluster)
+        elif not (self._has_inherited or self._observer.unanswered):
             baseline.apps = {}
 
-        baseline.abilities = unconfirmed
-        has_earlier_doubts = self._has_inherited and (unconfirmed or baseline.apps)
-        if postponed or baseline.unchecked_agents or has_earlier_doubts:
-            with self._context.open_run() as run:
-                self._observer.run = run
-                self._store()
+        # If a host was down from the start, the run has reported that already.
+        unanswered = {item for item in unconfirmed & due if item.host not in self._context.unreachable}
+        is_incomplete = bool(unanswered or baseline.apps or self._observer.unanswered)
+        if is_incomplete and self._accepts(NOT_CHECKED):
+            unconfirmed, baseline.apps, is_incomplete = unconfirmed - unanswered, {}, False
+        elif is_incomplete:
+            self._context.events.warn(
+                "warning: the change is not fully checked. The next `mesosctl bootstrap` will check the rest, or give "
+                f"that up with --accept {NOT_CHECKED}"
+            )
+
+        baseline.abilities, baseline.has_failed = unconfirmed, False
+        if is_incomplete or postponed or baseline.unchecked_agents or (self._has_inherited and unconfirmed):
+            self._store_after_runs()
         else:
             self._delete()
 
@@ -246,18 +294,21 @@ class Guard:
             self._has_passed = False
             self._delete()
 
-    def _await_apps(self, edited_cluster: Cluster | None) -> None:
+    def _await_apps(self, edited_cluster: Cluster | None) -> dict[str, WorkingApp]:
+        """Wait for the apps, and return those about which Marathon could not be asked."""
         try:
-            self._dependents.await_working(edited_cluster)
+            return self._dependents.await_working(edited_cluster)
         except after.BrokenAppsError as error:
-            if not self._accepts_lost_apps():
+            if not self._accepts(messages.LOST_APPS):
+                self._store_after_runs(has_failed=True)
                 what = "\n".join([error.what, *messages.describe_change(self._baseline)])
                 advice = messages.advise(self._context.action, [messages.LOST_APPS])
                 raise after.BrokenAppsError(what, fix=f"{error.fix}\n  {advice}") from None
             self._context.events.warn(f"warning: accepted: {error.what}")
+            return {}
 
-    def _accepts_lost_apps(self) -> bool:
-        return self._context.accepted.covers(Problem(messages.LOST_APPS, (), "apps do not work", may_be_accepted=True))
+    def _accepts(self, id: str) -> bool:
+        return self._context.accepted.covers(Problem(id, (), "the check has not passed", may_be_accepted=True))
 
     def _list_agents(self) -> list[str]:
         return [host.name for host in self._observer.cluster.with_role(Role.AGENT)]
@@ -267,10 +318,19 @@ class Guard:
         reachable = self._observer.list_reachable_hosts()
         return [host for host in reachable if host in servers and not facts[host.name].is_new_host]
 
-    def _store(self) -> None:
-        if self._baseline != self._stored:
-            baselines.store(self._observer.run, self._baseline, self._list_servers())
+    def _store(self, *, has_failed: bool = False) -> None:
+        self._baseline.has_failed |= has_failed
+        if self._baseline != self._stored and (servers := self._list_servers()):
+            baselines.store(self._observer.run, self._baseline, servers)
             self._stored = deepcopy(self._baseline)
+            if not self._baseline.keepers:
+                # The repetition of this run would take any damage for the cluster's usual state, and spread it.
+                self._observer.note_unanswered(f"no server could write {BASELINE}, which lists what works now")
+
+    def _store_after_runs(self, *, has_failed: bool = False) -> None:
+        with self._context.open_run() as run:
+            self._observer.run = run
+            self._store(has_failed=has_failed)
 
     def _delete(self) -> None:
         with self._context.open_run() as run:

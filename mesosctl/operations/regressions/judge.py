@@ -14,7 +14,7 @@ from mesosctl.operations.regressions.baseline import LAUNCHING, OFFER_KINDS, Abi
 from mesosctl.operations.regressions.expectations import Expectations
 from mesosctl.operations.regressions.launches import LaunchResult
 from mesosctl.operations.regressions.observer import Observer
-from mesosctl.operations.regressions.services import KEEPS_EXITING, STEADY_SECONDS, Observation
+from mesosctl.operations.regressions.services import KEEPS_EXITING, STEADY_SECONDS, Observation, find_leading_master
 
 POLL_SECONDS = (0.25, 2.0)
 """The shortest and the longest pause between two queries. Queries take processor time from the starting services."""
@@ -39,6 +39,8 @@ class Judge:
     """Whether a test task has started since the first restart."""
     why_untested: str = ""
     """Why the latest test task gave no result, or "" if it gave one."""
+    is_master_silent: bool = False
+    """Whether the latest wait for offers and a test task has ended without an answer from the master."""
     _last_states: dict[Ability, Observation] = field(default_factory=dict)
     """The latest state of each ability that has been seen since the last restart."""
     _comebacks: Counter[Ability] = field(default_factory=Counter)
@@ -69,6 +71,9 @@ class Judge:
         """Add the agents' offers to the baseline, and the start of a task if one of two attempts succeeds."""
         baseline = self.baseline
         result = self.observer.try_launch(agents, awaited=agents)
+        if not result.has_answer:
+            self.observer.observe(())  # logs in again, and finds a new leader
+            result = self.observer.try_launch(agents, awaited=agents)
         baseline.abilities |= {ability for ability, fault in result.offer_faults.items() if not fault}
 
         others = [name for name in agents if name in result.offered and name != result.host]
@@ -155,20 +160,26 @@ class Judge:
 
         results: list[LaunchResult] = []
         withheld: Faults = {}
-        deadline = time.monotonic() + WITHHELD_SECONDS
+        deadline, silences = time.monotonic() + WITHHELD_SECONDS, 0
         while needs_task or (awaited and time.monotonic() < deadline):
             if withheld:
                 time.sleep(POLL_SECONDS[1])
             awaited_agents = {ability.host for ability in awaited if ability.host}
             result = self.observer.try_launch(candidates if needs_task else (), awaited_agents)
+            self.is_master_silent = not result.has_answer
+            if self.is_master_silent:
+                silences += 1
+                if silences == LAUNCH_ATTEMPTS:
+                    self.note_silent_master(f"it was not checked whether a new task starts: {result.failure}")
+                    break
+                time.sleep(POLL_SECONDS[1])
+                self.observer.observe(())  # another master may lead by now
+                continue
+
             if needs_task:
                 results.append(result)
                 needs_task = bool(result.failure) and len(results) < LAUNCH_ATTEMPTS
                 candidates.sort(key=lambda name: (name not in result.offered, name == result.host))
-            if not result.has_answer and needs_task:
-                time.sleep(POLL_SECONDS[1])
-                self.observer.observe(())  # another master may lead by now
-                continue
 
             is_waiting = bool(withheld)
             withheld = self.drop_accepted({each: fault for each in awaited if (fault := result.offer_faults.get(each))})
@@ -176,6 +187,15 @@ class Judge:
             if withheld and not is_waiting:
                 self._announce_wait(WITHHELD_SECONDS, withheld)
         return withheld | self._judge_attempts(results)
+
+    def note_silent_master(self, text: str) -> None:
+        """Report a question that the master has not answered. If it answered before the change, restarts must stop."""
+        # It never answers at a site that forbids tunnels. A missing leader is judged with the services.
+        has_answered = any(ability.kind in OFFER_KINDS for ability in self.baseline.abilities)
+        if has_answered and find_leading_master(self.observer.statuses):
+            self.observer.note_unanswered(text)
+        else:
+            self.observer.note(text)
 
     def _judge_attempts(self, results: Sequence[LaunchResult]) -> Faults:
         """Return the faults that these attempts to start a task prove. A single failure proves nothing."""

@@ -9,6 +9,7 @@ from mesosctl.model import Role
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.regressions.baseline import OFFER_KINDS, Baseline, Faults, Kind
 from mesosctl.operations.regressions.observer import Observer
+from mesosctl.operations.stage_guard import NOT_CHECKED
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list, list_some, printable_line
 from mesosctl.tasks.components import COMPONENTS
@@ -68,6 +69,16 @@ def make_failure(observer: Observer, baseline: Baseline, faults: Faults, failed_
 
     message = observer.run.mask("\n".join([*lines, *describe_change(baseline)]))
     return HostFailure(cause=ids[0], message=message, fix=advise(observer.context.action, ids))
+
+
+def make_unchecked_failure(observer: Observer, baseline: Baseline) -> HostFailure:
+    """Return the failure of a run that has stopped because a check got no answer."""
+    lines = [f"the run has stopped, because {observer.unanswered[0]}", *describe_change(baseline)]
+    return HostFailure(
+        cause=NOT_CHECKED,
+        message=observer.run.mask("\n".join(lines)),
+        fix=f"correct that, and run this command again. To continue without the check, add --accept {NOT_CHECKED}",
+    )
 
 
 def describe_change(baseline: Baseline) -> Iterator[str]:

@@ -19,6 +19,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.regressions import launches, services
 from mesosctl.operations.regressions.baseline import Ability
 from mesosctl.operations.regressions.launches import LaunchResult
+from mesosctl.operations.stage_guard import NOT_CHECKED
 from mesosctl.support.text import host_list, printable_line
 from mesosctl.tasks.common.local_http import unpack_json_object
 from mesosctl.tasks.component import Component
@@ -44,7 +45,9 @@ class Observer:
     statuses: dict[str, HostStatus] = field(default_factory=dict)
     """The latest answer of each host."""
     disconnected: dict[str, HostFailure] = field(default_factory=dict)
-    """The hosts whose SSH connection was lost. They are not asked again."""
+    """The hosts that have stopped answering. They are not asked again."""
+    unanswered: list[str] = field(default_factory=list)
+    """A sentence for each question that has got no answer, although it should have. They forbid further restarts."""
     dead_agents: set[str] = field(default_factory=set)
     """The agents outside `--limit` that were down before the change, although the master still listed them."""
     registered_addresses: dict[str, str] = field(default_factory=dict)
@@ -94,6 +97,9 @@ class Observer:
 
         answers, failures = ask_without_failing(self.run, hosts, build_script)
         for name, answer in answers.items():
+            # Without this test, the baseline would lack the host's services, as if they had never run.
+            if name not in self.statuses and not all(fields for _, fields in answer.pairs("unit")):
+                failures[name] = HostFailure(cause=NOT_CHECKED, message="systemctl does not answer")
             status = parse_host_status(answer, self.cluster.host(name), self.run.mask)
             last = self.statuses.get(name, status).standings
             kept = {role: standing for role, standing in last.items() if role in unasked[name]}
@@ -101,7 +107,7 @@ class Observer:
 
         self.disconnected |= failures
         for name, failure in failures.items():
-            self.note(f"the services of {name} were not checked: {failure.message}")
+            self.note_unanswered(f"the services of {name} were not checked: {failure.message}")
         for name in self._find_unreachable_hosts():
             self.statuses.pop(name, None)
         return answers
@@ -147,6 +153,12 @@ class Observer:
     def note(self, text: str) -> None:
         """Tell the operator what could not be checked."""
         self.context.events.warn(f"note: {self.run.mask(text)}")
+
+    def note_unanswered(self, text: str) -> None:
+        """Tell the operator what could not be checked, and forbid further restarts."""
+        if text not in self.unanswered:
+            self.unanswered.append(text)
+            self.note(text)
 
     def _find_unreachable_hosts(self) -> set[str]:
         return {*self.context.survey.list_unreached_hosts(), *self.disconnected, *self.dead_agents}

@@ -1,7 +1,7 @@
 """Rolls out an upgrade: first to a few hosts, the *canaries*, and to all others only if the canaries still work.
 
 The canaries are rolled back automatically if the upgrade fails on one of them, or if the cluster can no longer do
-what it could before (see `operations/regressions`).
+what it could before (see `operations/regressions`). If that check gets no answer, the upgrade only stops.
 
 `mesosctl upgrade` uses this module, and so does a `mesosctl bootstrap` that changes the version.
 """
@@ -18,6 +18,7 @@ from mesosctl.model import Host
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.stage_guard import NOT_CHECKED
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
@@ -67,7 +68,8 @@ def roll_out(
     if canaries:
         report = context.on(*canaries).apply_steps(steps, diff=context.diff, guarded=True)
         guard = context.lazy_guard.guard if context.lazy_guard else None
-        if report.interrupted:
+        # A rollback would restart services too, and nothing is known against the new version.
+        if report.interrupted or any(failure.cause == NOT_CHECKED for failure in report.failures.values()):
             return Upgraded(report=report)
 
         if report.failed:

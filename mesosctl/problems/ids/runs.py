@@ -179,6 +179,14 @@ IDS = (
     ),
     declare(
         IdKind.FAILURE,
+        "not-checked",
+        meaning="A host or the master stopped answering during the check of a change, or no server could store what "
+        "worked before it. The change may be harmless, but no further service was restarted.",
+        advice="Correct the cause in the message, and run the same command again. To continue without the check, pass "
+        "this id to `--accept`.",
+    ),
+    declare(
+        IdKind.FAILURE,
         "held-back",
         meaning="Nothing is wrong with this host. mesosctl did not complete the change here, because it failed on "
         "another host first.",

@@ -120,6 +120,8 @@ class FakeHosts(dict):
             nonce = program.partition("main() {")[2].split()[0].removeprefix("n=")
             if fake.lock and "\n! read_lock || say_holder" in program:
                 on_line(f"{nonce} held_by {fake.lock}|elsewhere|1|300|60||eve@elsewhere|upgrade|")
+            if "tell stored yes" in program:
+                on_line(f"{nonce} stored yes")
             on_line(f"{nonce} end")
 
         return _Connection(run=execute, login_method=fake.login_method, duplicate=lambda: self._connect(host))

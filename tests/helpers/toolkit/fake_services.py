@@ -50,6 +50,8 @@ class FakeServices(FakeWorkload):
         self.dirty, self.stopped = set(), set()
         self.full, self.cut_off, self.unable = set(), set(), set()
         """Agents without room, hosts whose queries lose their connection, and agents that start no task."""
+        self.read_only = set()
+        """The servers that cannot store a baseline."""
         self.restarts, self.launches, self.queried = [], [], []
         self.on_restart = lambda host, service: None
         self.tasks = {}
@@ -170,7 +172,7 @@ class FakeServices(FakeWorkload):
         self.queried.append(host.name)
 
         values, fake = make_collector("N"), self.hosts[host.name]
-        if "baseline.json" in script:
+        if "baseline.json" in script and host.name not in self.read_only:
             text = "" if script.startswith("rm") else shlex.split(script)[3]
             fake.facts = replace(fake.facts, record=replace(fake.facts.record, baseline=text))
             values.add_line("N stored yes")

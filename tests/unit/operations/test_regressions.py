@@ -3,13 +3,16 @@
 import json
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from mesosctl.cli import questions
 from mesosctl.cli.setup import bootstrap
+from mesosctl.errors import MesosctlError
 from mesosctl.facts.network import Interface
 from mesosctl.inventory.load import load_inventory
+from mesosctl.operations.regressions import launches
 from mesosctl.operations.regressions.baseline import find_stored
 from mesosctl.operations.regressions.messages import find_setting_names
 from mesosctl.operations.upgrade import steps as upgrade
@@ -239,15 +242,78 @@ def test_tasks_that_end_by_themselves_and_agents_that_fill_up_fail_no_run(cluste
     assert "it was not checked whether a new task starts" in cluster.bootstrap()
 
 
-@pytest.mark.parametrize("host", ["a2", "m1"])
-def test_a_lost_connection_only_means_not_checked(cluster, host):
+def leave_unchecked(cluster, edit, host="m1", expect=0):
+    """Make an edit, and lose the connection to a host at the first restart."""
     cluster.on_restart = lambda *_: cluster.cut_off.add(host)
-    cluster.set(*GOOD_MASTER_EDIT)
-    assert f"the services of {host} were not checked" in cluster.bootstrap()
+    cluster.set(*edit)
+    assert f"the services of {host} were not checked" in cluster.bootstrap(expect=expect)
+    cluster.on_restart = lambda *_: None
+    cluster.cut_off.clear()
+
+
+@pytest.mark.parametrize("host", ["a2", "m1"])
+def test_a_lost_connection_leaves_the_check_to_the_next_run(cluster, host):
+    leave_unchecked(cluster, GOOD_MASTER_EDIT, host)
+    cluster.bootstrap()
+    assert host in cluster.queried
+    assert cluster.baselines == {}
+
+
+@pytest.mark.parametrize("mistake", ["a2 is not offered", "agents reconnect"])
+def test_a_lost_connection_does_not_hide_a_mistake_for_good(cluster, mistake):
+    leave_unchecked(cluster, MISTAKES[mistake])
+    assert ": lost-" in cluster.bootstrap(expect=1)
+
+
+def test_a_lost_connection_stops_the_restarts_but_not_their_revert(cluster):
+    leave_unchecked(cluster, MISTAKES["no task starts"], expect=1)
+    assert list_restarted_agents(cluster) == ["a1"]
+
+    cluster.cut_off = {"m1"}
+    assert "not-checked" in cluster.bootstrap(expect=1)
+    assert cluster.restarts == []
+
+    cluster.revert()
+    cluster.bootstrap()
+    assert list_restarted_agents(cluster) == ["a1", "a2"]
+
+
+@pytest.mark.parametrize("mistake", ["no task starts", "tasks are killed"])
+def test_an_unchecked_change_does_not_weaken_the_stops_of_the_next(cluster, mistake):
+    leave_unchecked(cluster, GOOD_AGENT_EDIT, expect=1)
+    cluster.set(*MISTAKES[mistake])
+    cluster.set("marathon.flags.task_launch_timeout", 400000)
+    cluster.bootstrap(expect=1)
+    assert cluster.restarts == [("a1", AGENT)]
+
+
+def test_a_check_that_never_gets_an_answer_can_be_given_up(cluster):
+    cluster.on_restart = lambda *_: cluster.cut_off.add("m1")
+    cluster.set(*GOOD_AGENT_EDIT)
+    cluster.bootstrap("--accept", "not-checked")
+    assert list_restarted_agents(cluster) == ["a1", "a2"]
 
     cluster.cut_off.clear()
     cluster.bootstrap()
     assert cluster.queried == [], "a copy of the baseline that could not be deleted does not count"
+
+
+def test_a_site_without_tunnels_to_the_master_can_make_edits(cluster, monkeypatch):
+    monkeypatch.setattr(launches, "try_launch", lambda *_: launches.LaunchResult(failure="no tunnel", has_answer=False))
+    monkeypatch.setattr(launches, "fetch_last_statuses", Mock(side_effect=MesosctlError("no tunnel")))
+    cluster.set(*GOOD_AGENT_EDIT)
+    cluster.bootstrap()
+    assert (list_restarted_agents(cluster), cluster.baselines) == (["a1", "a2"], {})
+
+
+def test_nothing_restarts_unless_a_server_has_stored_the_baseline(cluster):
+    cluster.read_only = {"m1", "m2", "m3"}
+    cluster.set(*GOOD_AGENT_EDIT)
+    assert "no server could write /var/lib/mesosctl/baseline.json" in cluster.bootstrap(expect=1)
+    assert cluster.restarts == []
+
+    cluster.read_only.remove("m3")
+    cluster.bootstrap()
 
 
 def test_a_stored_baseline_drops_removed_hosts_and_tolerates_damage_and_new_fields(cluster):
