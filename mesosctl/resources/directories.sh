@@ -13,7 +13,7 @@ own_entries() {
 		for _entry in "$1"/${_glob%-}; do
 			case $_pattern in
 			*+*) [ -e "$_entry${_pattern#*+}" ] ;;
-			*/-) [ -d "$_entry" ] && [ -z "$(ls -A "$_entry")" ] ;;
+			*/-) [ -d "$_entry" ] && [ -z "$(ls -A "$_entry" || echo unknown)" ] ;;
 			*/) [ -d "$_entry" ] ;;
 			*) [ -L "$_entry" ] || [ -f "$_entry" ] ;;
 			esac || continue

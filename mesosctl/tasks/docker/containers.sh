@@ -5,14 +5,20 @@
 # nothing. The kind is `attached` if the task lives only as long as the `docker run` of its executor; that is not so for
 # a container that is an executor itself, or one that the bundled agent has started.
 agent_containers() {
+	# The first attempt also fails if a container is deleted just then.
+	_inspected=$(inspect_containers) || _inspected=$(inspect_containers) || return
+	printf '%s\n' "$_inspected" | grep -F -e "|${work_dir%/}/slaves/" |
+		sed -n 's/^\/\(mesos-[^|]*\)||.*/\1 attached/p; s/^\/\(mesos-[^|]*\)|.*/\1 other/p'
+}
+
+inspect_containers() {
 	_ids=$(timeout 20 "$docker" ps --quiet --filter name=mesos-) || return
 	[ -n "$_ids" ] || return 0
 	_format='{{.Name}}|{{index .Config.Labels "mesos.agent.work_dir"}}'
 	_format=$_format'{{range .Config.Env}}{{if eq (index (split . "=") 0) "MESOS_SLAVE_PID"}}executor{{end}}{{end}}'
 	_format=$_format'|{{range .Mounts}}{{.Source}}|{{end}}'
 	# shellcheck disable=SC2086 # several containers
-	timeout 20 "$docker" inspect --format "$_format" $_ids 2>/dev/null | grep -F -e "|${work_dir%/}/slaves/" |
-		sed -n 's/^\/\(mesos-[^|]*\)||.*/\1 attached/p; s/^\/\(mesos-[^|]*\)|.*/\1 other/p'
+	timeout 20 "$docker" inspect --format "$_format" $_ids
 }
 
 unattached() {

@@ -8,7 +8,7 @@ the old one.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.model.shared_files import DATA_ROOT_DROP_IN
@@ -68,7 +68,7 @@ class DaemonScript:
         return " && ".join(['[ ! -e "$PENDING" ]', *tests, *self._list_confirmations()])
 
     def format_transaction(self, *, is_tested: bool = True) -> str:
-        """Return the code that makes the change, or takes it back and fails with the reason.
+        """Return the code that defines the steps of `change_settings`, and calls it.
 
         Without `is_tested`, the change stays even if containers or units no longer start.
         """
@@ -77,29 +77,20 @@ class DaemonScript:
         if is_tested and set(self._change.needs) - {LIVE_RESTORE}:
             tests.insert(0, "keeps_starting_containers")
 
-        prepare = " && ".join(self._list_preparation())
-        activate = " && ".join([*self._list_activation(new), *self._list_confirmations()])
-        accept = " && ".join(["use_new", *tests, *self._list_final_reload(new)])
-        commit = " && ".join(self._list_commit(new))
-        restore = " && ".join([*self._list_final_reload(old), *self._list_commit(old)])
+        steps: dict[str, Iterable[str]] = {
+            "prepare_change": self._list_preparation(),
+            "activate_new": [*self._list_activation(new), *self._list_confirmations()],
+            "test_new": tests,
+            "reload_new": self._list_final_reload(new),
+            "commit_new": self._list_commit(new),
+            "activate_old": self._list_rollback(),
+            "reload_old": self._list_final_reload(old),
+            "commit_old": self._list_commit(old),
+        }
+        functions = "".join(f"{name}() {{ {' && '.join(calls) or ':'}; }}\n" for name, calls in steps.items())
         outcome = "$config is as it was" if self._engine.path else "Docker now runs without them in $config"
-
-        lines = [
-            f"{container_probe.read_functions()}use_new() {{ {activate} && return; show_rejection; return 1; }}",
-            f"use_old() {{ {' && '.join(self._list_rollback())}; }}",
-            "began=$(date +%s.%N) is_back= result=1",
-            f"{prepare} || exit",
-            f"if {accept}; then {commit} || exit; if {restart.RESUME_UNITS}; then result=0; fi",
-            f'elif {{ [ -n "$is_back" ] || use_old; }} && {restore}',
-            f"then if {restart.RESUME_UNITS}",
-            f'then echo "{outcome}. Correct the inventory or that file, and run this again"',
-            f'else echo "{outcome}. The units fail with these previous settings too"; fi',
-            'else echo "The previous settings are back, but Docker fails with them too: journalctl -u $service"',
-            'name_stopped_dependents "$service"; fi',
-            "release_ports; settle || exit" if self._keeps_containers else ":",
-            "exit $result",
-        ]
-        return "\n".join(lines)
+        variables = f'old_outcome="{outcome}" keeps_containers={"1" if self._keeps_containers else ""}'
+        return f"{container_probe.read_functions()}{functions}{variables}\nchange_settings"
 
     def _list_preparation(self) -> Iterator[str]:
         """Yield the steps that record the change as pending, and protect the containers."""
@@ -138,8 +129,6 @@ class DaemonScript:
             yield f"restart_with {self._encode_settings(state.settings | self._during_restart)}"
         elif self._keys or self._change.old.declared != self._change.new.declared:
             yield f"reload_with {self._encode_settings(self._collect_reload_defaults() | state.settings)}"
-        else:
-            yield ":"
 
     def _list_final_reload(self, state: DaemonState) -> Iterator[str]:
         """Yield the step that ends a temporary live-restore. A restart after it would stop the containers."""

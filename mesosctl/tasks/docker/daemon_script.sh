@@ -1,7 +1,52 @@
 # shellcheck shell=sh disable=SC2034,SC2154
-# The steps of a change of daemon.json, which daemon_script.py puts in order. It follows restart.sh and has its
-# variables, and manager. A TEXT is in base64, and is `-` for a file that does not exist.
+# Changes daemon.json in a transaction; start reading at `change_settings`. It follows restart.sh and has its variables,
+# and manager. A TEXT is in base64, and is `-` for a file that does not exist.
 UNTESTED=$S/docker-settings.untested
+
+# change_settings: makes the change, or takes it back and fails with the reason. daemon_script.py defines its steps:
+#
+#   prepare_change              records the change as pending, and protects the containers
+#   activate_new, activate_old  make the daemon run with those settings
+#   test_new                    fails if the new settings do harm
+#   reload_new, reload_old      end a temporary live-restore
+#   commit_new, commit_old      write the final file and the records
+#
+# It also sets keeps_containers, and old_outcome, which describes the host after a rollback.
+change_settings() {
+	began=$(date +%s.%N) is_back='' result=1
+	prepare_change || return
+
+	if use_new && test_new && reload_new; then
+		commit_new || return
+		if resume_units; then result=0; fi
+	else
+		roll_back
+	fi
+
+	if [ -n "$keeps_containers" ]; then
+		release_ports
+		settle || return
+	fi
+	return $result
+}
+
+use_new() {
+	activate_new && return
+	show_rejection
+	return 1
+}
+
+# roll_back: returns to the old settings, and says how that went.
+roll_back() {
+	if ! { { [ -n "$is_back" ] || activate_old; } && reload_old && commit_old; }; then
+		echo "The previous settings are back, but Docker fails with them too: journalctl -u $service"
+		name_stopped_dependents "$service"
+	elif resume_units; then
+		echo "$old_outcome. Correct the inventory or that file, and run this again"
+	else
+		echo "$old_outcome. The units fail with these previous settings too"
+	fi
+}
 
 # has_text PATH TEXT
 has_text() { if [ "$2" = - ]; then [ ! -e "$1" ]; else [ "$(base64 -w 0 <"$1")" = "$2" ]; fi; }
@@ -26,22 +71,31 @@ require_text() {
 }
 
 require_no_containers() {
-	daemon_pid >/dev/null && [ -n "$(timeout 20 "$docker" ps --quiet)" ] || return 0
-	echo "containers have started since this run began; use mesosctl drain on this host, and run this again"
+	if has_no_daemon || is_idle; then return 0; fi
+	if [ -n "$_ids" ]; then
+		echo "containers have started since this run began; use mesosctl drain on this host, and run this again"
+	else
+		echo "Docker does not list its containers, and a restart would stop them; see journalctl -u $service"
+	fi
 	return 1
 }
 
-# reports FIELD VALUE: whether the daemon, if there is one, has the value within that field of `docker info`.
+# reports FIELD VALUE: whether the daemon, if there is one, has the value in that field of `docker info`.
 reports() {
-	daemon_pid >/dev/null || return 0
-	_value=$(timeout 20 "$docker" info --format "{{.$1}}")
-	case $_value in *"$2"*) ;; *) echo "Docker reports $1 as $_value" && return 1 ;; esac
+	! has_no_daemon || return 0
+	_value=$(timeout 20 "$docker" info --format "{{.$1}}") || { echo "Docker does not report its $1" && return 1; }
+	[ "$_value" != "$2" ] || return 0
+	# A list is printed as [A B], and Docker adds a slash to a mirror's URL.
+	case $_value in *[[\ ]"${2%/}"[]\ ]* | *[[\ ]"${2%/}"/[]\ ]*) return 0 ;; esac
+	echo "Docker reports $1 as $_value"
+	return 1
 }
 
 # reload_with TEXT: the daemon emits an event only for a reload that has succeeded.
 reload_with() {
 	store "$_file" "$1" || return
-	_daemon=$(daemon_pid) || return 0
+	! has_no_daemon || return 0
+	_daemon=$(daemon_pid) || return
 	_signalled=$(date +%s.%N)
 	answers && kill -HUP "$_daemon" || return
 	for _pause in 0.1 0.4 0.5 1 1 1 2 2 2 5; do
@@ -63,7 +117,7 @@ restart_with() {
 
 # starts_container: fails only if it is certain that a running daemon cannot start one. Sets start_error.
 starts_container() {
-	daemon_pid >/dev/null || return 0
+	! has_no_daemon || return 0
 	start_error=$(probe_container)
 	case $start_error in
 	failed\ *) start_error=${start_error#* } && return 1 ;;
@@ -73,11 +127,11 @@ starts_container() {
 
 # keeps_starting_containers: fails if no container starts with the new settings, unless the old ones are no better. Those
 # are tried only now, because an earlier test would have seen the settings of an interrupted run. Sets is_back if they
-# stay in use. The transaction defines use_old and use_new.
+# stay in use.
 keeps_starting_containers() {
 	! starts_container || return 0
 	new_error=$start_error
-	if use_old && is_back=1 && ! starts_container; then
+	if activate_old && is_back=1 && ! starts_container; then
 		is_back=
 		printf '%s\n' "note: warning: Docker starts no container, with or without the new settings ($new_error)"
 		use_new
@@ -109,7 +163,7 @@ show_rejection() {
 		journalctl --quiet -o cat --since "@${began%???}" "_SYSTEMD_UNIT=$service.service" _TRANSPORT=stdout + "UNIT=$service.service"
 	else
 		tail -n 20 /var/log/docker.log
-	fi 2>/dev/null | grep -vE "level=(debug|info|warn)|^$service[.]service: [^J]|^(Start|Stop|Failed to start)" | awk '!seen[$0]++' | tail -n 5
+	fi 2>/dev/null | grep -vE "level=(debug|info|warn)|^${service}[.]service: [^J]|^(Start|Stop|Failed to start)" | awk '!seen[$0]++' | tail -n 5
 }
 
 # disown_config: removes the marks with which this and earlier releases remember that they have created the file.

@@ -42,7 +42,6 @@ from mesosctl.templates.filters import sh
 AGENT_SERVICE = runtime_programs.AGENT.service
 TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
-RESUME_UNITS = '! awaits_units || resume_dependents "$service"'
 _FINISH = "finish an interrupted restart of Docker"
 
 
@@ -70,7 +69,7 @@ def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Reso
         name="wait for the containers after Docker has restarted",
         check=f'{preamble}[ ! -e "$R" ] && ! awaits_units',
         apply=f"{preamble}{read_compact_script('tasks/docker/published_ports.sh')}result=0; "
-        f"{RESUME_UNITS} || result=1; release_ports; settle && exit $result",
+        "resume_units || result=1; release_ports; settle && exit $result",
         # An earlier run may have had another reason for its restart than the caller has.
         purpose=Purpose(Topic.SERVICES, _FINISH, _FINISH) if engine.restarting else None,
     )

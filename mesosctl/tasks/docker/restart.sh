@@ -17,11 +17,11 @@ find_config() {
 	return 1
 }
 
-# daemon_pid: the process of the daemon; fails if there is none.
+# daemon_pid: the process of the daemon; returns 1 if there is none, and 2 if systemd does not answer.
 daemon_pid() {
 	_pid=
 	if [ -d /run/systemd/system ]; then
-		_pid=$(systemctl show -p MainPID "$service.service")
+		_pid=$(systemctl show -p MainPID "$service.service") || return 2
 		_pid=${_pid#MainPID=}
 	elif [ -f /run/docker.pid ]; then
 		read -r _pid </run/docker.pid
@@ -29,21 +29,26 @@ daemon_pid() {
 	[ "${_pid:-0}" != 0 ] && echo "$_pid"
 }
 
-# due: whether Docker runs, and has to restart for settings that it has not read.
+# has_no_daemon: whether it is certain that no daemon runs.
+has_no_daemon() { daemon_pid >/dev/null; [ $? = 1 ]; }
+
+# due: whether Docker may be running, and has to restart for settings that it has not read.
 due() {
 	case " $dirty " in
 	*" $service "*) ;;
 	*) [ -e "$S/dirty/$service" ] || return 1 ;;
 	esac
-	daemon_pid >/dev/null
+	! has_no_daemon
 }
 
 # awaits_units: whether units have to be started again. Those of an earlier, unfinished change of daemon.json must wait
 # for its repair.
 awaits_units() {
-	[ -e "$S/$service-units" ] && daemon_pid >/dev/null || return
+	[ -e "$S/$service-units" ] && ! has_no_daemon || return
 	[ ! -e "$PENDING" ] || grep -q "^$$ " "$S/$service-units"
 }
+
+resume_units() { ! awaits_units || resume_dependents "$service"; }
 
 answers() { timeout 20 "$docker" version >/dev/null 2>&1; }
 
@@ -100,30 +105,38 @@ put_back() {
 	rm -f "$R/sum" "$R/before" "$R/was_on"
 }
 
-# states NAMES: id, name, whether it runs, exit code and health of each container that still exists.
+# states NAMES: id, name, whether it runs, exit code and health of each container that still exists. Fails if one is gone.
 states() {
 	# shellcheck disable=SC2016,SC2086
-	[ -z "$1" ] || "$docker" inspect --type container --format '{{.Id}} {{.Name}} {{and .State.Running (not .State.Restarting)}} {{.State.ExitCode}} {{with index .State "Health"}}{{.Status}}{{end}}' $1 2>/dev/null
+	[ -z "$1" ] || timeout 20 "$docker" inspect --type container --format '{{.Id}} {{.Name}} {{and .State.Running (not .State.Restarting)}} {{.State.ExitCode}} {{with index .State "Health"}}{{.Status}}{{end}}' $1 2>/dev/null
 }
 
 # list_steady_containers: the names of the site's working containers. A unit may create one again under the same name. One
 # that has only just started may be crashing already, and tasks are judged through their apps.
 list_steady_containers() {
-	"$docker" ps --format '{{.Names}} {{.Status}}' |
-		sed -En '/^mesos-[0-9a-f]{8}-| Up (Less|[1-4] second)|[(](unhealthy|health:)/d; s/ Up .*//p'
+	_listed=$(timeout 20 "$docker" ps --format '{{.Names}} {{.Status}}') || return
+	printf '%s\n' "$_listed" | sed -En '/^mesos-[0-9a-f]{8}-| Up (Less|[1-4] second)|[(](unhealthy|health:)/d; s/ Up .*//p'
 }
 
-# lost NAMES: the names of those containers that ended with an error or are not healthy (yet).
-lost() { states "$1" | sed '/ true [0-9]* \(healthy\|none\)\{0,1\}$/d; / false 0 /d; /^$/d; s/^[^ ]* \/\([^ ]*\) .*/\1/' | tr '\n' ' '; }
+# lost NAMES: the names of those containers that ended with an error or are not healthy (yet). Fails if Docker does
+# not answer.
+lost() {
+	if ! _states=$(states "$1"); then
+		_existing=$(timeout 20 "$docker" ps --all --format '{{.Names}}') || return
+		_states=$(states "$(printf '%s\n' "$_existing" | grep -xF -e "$1")") || return
+	fi
+	printf '%s\n' "$_states" | sed '/ true [0-9]* \(healthy\|none\)\{0,1\}$/d; / false 0 /d; /^$/d; s/^[^ ]* \/\([^ ]*\) .*/\1/' | tr '\n' ' '
+}
 
 # await_containers NAMES: waits up to a minute until none of them is lost, and sets _lost. One that was lost must then stay
 # up, because a restart policy makes a crashing container run for moments.
 await_containers() {
-	_needed=1
+	_needed=1 _silences=0
 	for _ in $(seq 60); do
-		_lost_now=$(lost "$1")
+		_lost_now=$(lost "$1") || _lost_now="(unknown, because Docker does not answer)" _silences=$((_silences + 1))
 		if [ -n "$_lost_now" ]; then _lost=$_lost_now _needed=3; else _needed=$((_needed - 1)); fi
 		[ $_needed != 0 ] || return 0
+		[ $_silences -lt 5 ] || return 1
 		command sleep 1
 	done
 	return 1
@@ -138,15 +151,15 @@ turn_on_for_restart() {
 		signal_reload true
 		return
 	fi
-	if live_restore true; then : >"$R/was_on"; fi
+	if live_restore true; then : >"$R/was_on"; else live_restore false || return; fi
 	[ ! -e "$_file" ] || cp -p "$_file" "$R/before" || return
 	reload true
 }
 
 # keep_containers: before the restart, notes what runs, and makes the daemon leave it alone.
 keep_containers() {
-	mkdir -p "$R" && put_back || return
-	list_steady_containers >"$R/running"
+	_steady=$(list_steady_containers) || { echo "Docker does not list its containers, so it was not restarted" && return 1; }
+	mkdir -p "$R" && put_back && printf '%s\n' "$_steady" >"$R/running" || return
 	if ! survives_restart; then
 		find_config || { delete_tree "$R"; return 1; }
 		if ! turn_on_for_restart; then
@@ -161,7 +174,8 @@ keep_containers() {
 
 # settle: after the restart, waits for the containers, and gives daemon.json back.
 settle() {
-	if await_containers "$(cat "$R/running" 2>/dev/null)"; then _lost=; fi
+	# A daemon that does not start has failed its restart already, and must not hold up a reset.
+	if has_no_daemon || await_containers "$(cat "$R/running" 2>/dev/null)"; then _lost=; fi
 	put_back && delete_tree "$R" || return
 	[ -z "$_lost" ] || echo "these containers do not run any more, or are not healthy: $_lost"
 	[ -z "$_lost" ]

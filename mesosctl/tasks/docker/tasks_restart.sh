@@ -20,13 +20,15 @@ stop_containers() {
 tasks_held() { [ "$(cat "$T/by" 2>/dev/null)" = $$ ]; }
 
 hold_tasks() {
+	# Ask before the agent stops, so that a silent Docker leaves it running.
+	agent_containers >/dev/null || return
 	mkdir -p "$T" && touch "$T/containers" || return
 	active=
-	[ -z "$agent" ] || unit "$agent" "$manager"
+	[ -z "$agent" ] || unit "$agent" "$manager" || return
 	if [ -n "$active" ]; then
 		: >"$T/agent" && control "$manager" stop "$agent" || return
 	fi
-	agent_containers | cut -d ' ' -f 1 >"$T/containers"
+	_running=$(agent_containers) && printf %s "$_running" | cut -d ' ' -f 1 >"$T/containers" || return
 	# an agent that keeps running would start the replacements first
 	[ -n "$agent" ] || stop_containers || return
 	echo $$ >"$T/by"
@@ -36,7 +38,7 @@ release_tasks() {
 	daemon_pid >/dev/null || control "$manager" start "$service" || return
 	stop_containers || return
 	if [ -e "$T/agent" ] && [ -n "$agent" ]; then
-		unit "$agent" "$manager"
+		unit "$agent" "$manager" || return
 		# a reset has removed it meanwhile
 		[ -z "$loaded" ] || control "$manager" start "$agent" || return
 	fi

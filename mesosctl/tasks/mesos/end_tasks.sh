@@ -24,13 +24,13 @@ with_descendants() {
 	for _child in $(cat /proc/"$1"/task/*/children 2>/dev/null); do with_descendants "$_child"; done
 }
 
-# task_containers: the running Docker containers of the bundled agent.
+# task_containers: the running Docker containers of the bundled agent. A dead Docker must not hold up a removal.
 task_containers() {
 	[ -z "$work_dir" ] || timeout 20 docker ps --quiet --filter "label=mesos.agent.work_dir=$work_dir" 2>/dev/null
 }
 
 agent_has_work() {
-	unit mesos-agent "$manager"
+	unit mesos-agent "$manager" || return 0
 	[ -n "$active$(task_processes)$(task_containers)" ]
 }
 
@@ -52,7 +52,7 @@ end_agent() {
 	if [ "${_agent:-0}" -gt 1 ] && kill -s USR1 "$_agent"; then
 		for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 "$_agent" 2>/dev/null || break; command sleep 1; done
 	fi
-	unit mesos-agent "$manager"
+	unit mesos-agent "$manager" || { echo "systemctl does not answer" && return 1; }
 	[ -z "$loaded" ] || control "$manager" stop mesos-agent || return
 	[ "$manager" != systemd ] || stop_tasks_unit
 	for _container in $(task_containers); do docker rm --force "$_container" >/dev/null || return; done

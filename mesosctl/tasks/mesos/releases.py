@@ -25,7 +25,8 @@ FORMER_LINK, FORMER_MARATHON = saved_copy_path(CURRENT), saved_copy_path(MARATHO
 # release by the marker file .mesosctl-archive.
 #
 # The first loop is a shortcut for most hosts: nothing can be outdated unless there are at least two releases besides
-# the current release. The pipeline then lists all releases, newest first, and filters out what must be kept:
+# the current release. The second keeps everything if a link cannot be read.
+# The pipeline then lists all releases, newest first, and filters out what must be kept:
 #   1. the current releases of Mesos and of Marathon,
 #   2. the previous release (`sed 1d`),
 #   3. the releases from before an upgrade,
@@ -37,6 +38,9 @@ outdated() {{
 		[ "$mark" -ef {CURRENT}/.mesosctl-archive ] || others=$((others + 1))
 	done
 	[ $others -gt 1 ] || return 0
+	for link in {CURRENT} {MARATHON_RELEASE} {FORMER_LINK} {FORMER_MARATHON}; do
+		[ ! -L $link ] || readlink $link >/dev/null || return 0
+	done
 	ls -td {HOME}/*/.mesosctl-archive 2>/dev/null | sed 's,/[^/]*$,,' |
 		grep -vxe {CURRENT} -e {HOME}/"$(readlink {CURRENT})" |
 		grep -vxe {MARATHON_RELEASE} -e {HOME}/"$(readlink {MARATHON_RELEASE})" | sed 1d |

@@ -34,8 +34,9 @@ launcher_proxy() { if [ -r "$agent_file" ]; then proxy_of_file "$agent_file"; el
 # has_other_source: whether the administrator may have given the agent a proxy, which a restart would not take away.
 has_other_source() {
 	[ -d /run/systemd/system ] || return 0
-	{ systemctl show-environment; systemctl show -p Environment -p EnvironmentFiles -p PassEnvironment mesos-agent.service; } |
-		grep -qE '_proxy|^EnvironmentFiles?=.'
+	_sources=$(systemctl show-environment &&
+		systemctl show -p Environment -p EnvironmentFiles -p PassEnvironment mesos-agent.service) || return 0
+	printf '%s\n' "$_sources" | grep -qE '_proxy|^EnvironmentFiles?=.'
 }
 
 # agent_is_outdated: whether a restart would give the agent another proxy.

@@ -33,5 +33,6 @@ case "${0##*/} $*" in
 'docker events'*) cat /run/events ;;
 'docker info'*Swarm*) echo "$(live_restore) inactive 20.10.24 0" ;;
 'docker info'*LiveRestore*) live_restore ;;
-'docker info'*Mirrors* | 'docker info'*LoggingDriver*) cat /run/loaded ;;
+'docker info'*Mirrors*) echo "[$(grep -o 'http[^"]*' /run/loaded | sed 's,/*$,/,' | paste -sd ' ')]" ;;
+'docker info'*LoggingDriver*) sed -n 's/.*"log-driver": *"\([^"]*\)".*/\1/p' /run/loaded ;;
 esac
