@@ -29,6 +29,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
 from mesosctl.resources.types import Service
+from mesosctl.tasks.quorum import Quorum, get_quorum
 from mesosctl.tasks.status import majority
 
 HostState = Mapping[str, Any]
@@ -67,11 +68,15 @@ class ActionModule(internals.ConnectionlessAction):
             is_check_mode = internals.is_check_mode(self)
             service_hosts: Sequence[str] = ()
             other_states: Sequence[HostState] = ()
+            declared_quorum = 0
             if any(state["pending"] for state in states) and not is_check_mode:
-                service_hosts, other_states = _query_other_members(
-                    Playbook(self, task_vars, arguments["inventory"]), stage, states
-                )
-            turns = plan_turns(states, stage.name, service_hosts, other_states, check=is_check_mode)
+                playbook = Playbook(self, task_vars, arguments["inventory"])
+                service_hosts, other_states = _query_other_members(playbook, stage, states)
+                if stage.quorum_role:
+                    declared_quorum = get_quorum(playbook.gate.get_admission().cluster, stage.quorum_role).declared
+            turns = plan_turns(
+                states, stage.name, service_hosts, other_states, check=is_check_mode, declared_quorum=declared_quorum
+            )
         return {**result, "changed": False, "turns": turns}
 
 
@@ -125,12 +130,13 @@ def plan_turns(
     other_states: Sequence[HostState] = (),
     *,
     check: bool = False,
+    declared_quorum: int = 0,
 ) -> list[Turn]:
     """Return the turns for the hosts in `states` that have changes to apply.
 
     `stage` is the name of a stage of `bootstrap`. `service_hosts` lists all members of the service. `other_states` has
     the states of the members outside the play. `check` is true in Ansible's check mode. Nothing is really restarted in
-    that mode, so all hosts get the same turn.
+    that mode, so all hosts get the same turn. For `declared_quorum`, see `Quorum.declared`.
 
     Raises RefusedError if a restart would do harm now.
     """
@@ -145,7 +151,8 @@ def plan_turns(
         # A host whose state is unknown counts as not serving.
         not_serving = dict.fromkeys(service_hosts, rolling.RollingMember(mode="", restarts=False))
         all_members = not_serving | _parse_members([*other_states, *states])
-        return _plan_rolling_restart(pending_members, all_members, quorum=stage_definition.quorum_role is not None)
+        quorum = Quorum(len(all_members), declared_quorum) if stage_definition.quorum_role else None
+        return _plan_rolling_restart(pending_members, all_members, quorum)
 
     # The service has no leader, so its hosts can restart in batches. But refuse if any host reports an `obstacle`,
     # which is a reason why a restart would do harm.
@@ -164,7 +171,7 @@ def plan_turns(
 
 
 def _plan_rolling_restart(
-    in_play: Mapping[str, rolling.RollingMember], all_members: dict[str, rolling.RollingMember], *, quorum: bool
+    in_play: Mapping[str, rolling.RollingMember], all_members: dict[str, rolling.RollingMember], quorum: Quorum | None
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
 
@@ -194,7 +201,7 @@ def _plan_rolling_restart(
     for name in one_by_one:
         if name not in in_play:
             continue
-        if quorum and (failure := rolling.check_quorum_for_restart(name, all_members, len(all_members))):
+        if quorum and (failure := rolling.check_quorum_for_restart(name, all_members, quorum)):
             raise _make_refusal(name, failure)
         turns.append({"hosts": [name], "wait": True})
     return turns

@@ -6,7 +6,7 @@ functions here, and then carries out their decisions. Each host that runs the se
 
 ZooKeeper and the Mesos masters need a quorum. If fewer than a majority of the members are serving, the service is
 already down, so all members start together. Otherwise the members that are not serving start first. The serving members
-then restart one at a time, with the leader last. A member restarts only while enough other members are serving.
+then restart one at a time, with the leader last. A member restarts only if `tasks/quorum.py` allows it.
 
 A member with an expired certificate keeps its connections, but no restarted member can join it. So it does not count as
 serving, and restarts first if that renews its certificate.
@@ -31,7 +31,7 @@ from mesosctl.resources.types import (
     get_restarted_service,
 )
 from mesosctl.support.frozen import frozen
-from mesosctl.tasks.status import majority
+from mesosctl.tasks.quorum import Quorum
 
 BATCHES = 10
 """The maximum number of batches in which the hosts after the canary are restarted."""
@@ -185,15 +185,11 @@ def make_tasks_spared_failure(culprit: str) -> HostFailure:
     )
 
 
-def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], total: int) -> HostFailure | None:
-    """Return a failure if restarting `host` now would leave too few members for a quorum, and otherwise None.
-
-    `total` is the number of members that the service has. A service with fewer than three members loses its quorum at
-    every restart. Waiting would not help such a service, so the restart is allowed.
-    """
+def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], quorum: Quorum) -> HostFailure | None:
+    """Return a failure if restarting `host` now would leave too few members for a quorum, and otherwise None."""
     serving = sum(member.is_serving for name, member in members.items() if name != host)
     expired = [name for name, member in members.items() if member.stays_expired]
-    if host in expired or (expired and serving < majority(total)):
+    if host in expired or (expired and quorum.is_lost(serving)):
         return HostFailure(
             cause="quorum",
             message=f"not restarted: the certificate has expired on {', '.join(expired)}, so this member might not be "
@@ -201,12 +197,12 @@ def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], to
             fix="renew the certificates with `mesosctl bootstrap`, without --limit",
         )
 
-    if total < 3 or serving >= majority(total):
+    if quorum.can_spare_one(serving + 1):
         return None
     return HostFailure(
         cause="quorum",
-        message=f"not restarted: only {serving} of the other {total - 1} members are serving, and the restart would "
-        f"cost the quorum of {majority(total)}",
+        message=f"not restarted: only {serving} of the other {quorum.voters - 1} members are serving, and the restart "
+        f"would cost the quorum of {quorum.size}",
         fix="bring the other members back first, then run this again. `mesosctl status` shows them, and "
         "`mesosctl start-cluster` starts stopped ones",
     )

@@ -26,6 +26,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, concerns_foreign_service
 from mesosctl.support.frozen import frozen
+from mesosctl.tasks.quorum import get_quorum
 from mesosctl.tasks.status import majority
 from mesosctl.transport import TransportError
 
@@ -61,7 +62,7 @@ class StageRun:
         """Apply the stage to all hosts of the run that have resources in this stage.
 
         If `quorum_role` or `rolling_role` is given, the hosts with that role restart one at a time. `quorum_role` adds
-        a condition: a host restarts only while a majority of the members is serving without that host. With `canary`,
+        a condition: a host restarts only while a quorum of the members is serving without that host. With `canary`,
         one host restarts before the others.
         """
         # Split the stage in two if it has foreign services, so that those services restart last.
@@ -187,7 +188,7 @@ class StageRun:
         for name in one_by_one:
             failure = rolling.make_held_back_failure(failed_host) if failed_host else None
             if needs_quorum and not failure:
-                failure = rolling.check_quorum_for_restart(name, members, member_count)
+                failure = rolling.check_quorum_for_restart(name, members, get_quorum(self.run.cluster, role))
             if failure:
                 self.run.fail(hosts_by_name[name], self.name, failure)
                 continue

@@ -17,8 +17,8 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
-from mesosctl.tasks import STAGES
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.quorum import VOTER_ROLES, get_quorum
 from mesosctl.tasks.status import majority
 
 LOST_HOST_ADVICE = (
@@ -59,18 +59,15 @@ def require_spare_voter(context: ClusterReader) -> None:
     """Raise RefusedError if a service such as ZooKeeper would lose its quorum while one of its hosts restarts.
 
     The hosts of such a service are called "voters". If some voters are already unreachable, the others may be only a
-    bare majority, so that no voter can be spared for a restart.
+    bare quorum, so that no voter can be spared for a restart.
     """
-    quorum_roles = {stage.quorum_role for stage in STAGES}
     refusals = []
-    for component in (candidate for candidate in COMPONENTS if candidate.role in quorum_roles):
+    for component in (candidate for candidate in COMPONENTS if candidate.role in VOTER_ROLES):
         voters = context.cluster.with_role(component.role)
         unreachable = _list_unreachable(context, voters)
         is_running = any(component.service in facts.running for facts in context.facts.values())
 
-        # With fewer than three voters, every restart loses the quorum, so it would not help to refuse.
-        lacks_spare = len(voters) >= 3 and len(voters) - len(unreachable) <= majority(len(voters))
-        if is_running and lacks_spare:
+        if is_running and not get_quorum(context.cluster, component.role).can_spare_one(len(voters) - len(unreachable)):
             what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
             fix = f"bring it back first. {LOST_HOST_ADVICE}"
             refusals.append(Problem(id="no-spare-voter", hosts=tuple(unreachable), text=what, fix=fix))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
@@ -11,6 +10,7 @@ from mesosctl.operations.regressions.baseline import Ability, Baseline, Kind
 from mesosctl.operations.regressions.messages import COMPONENT_BY_ROLE
 from mesosctl.operations.regressions.observer import Observer
 from mesosctl.operations.regressions.services import ROLE_BY_SERVICE
+from mesosctl.tasks.shared_settings import is_shared_change
 
 _NEEDED_ROLES = {
     Role.ZOOKEEPER: (Role.ZOOKEEPER,),
@@ -21,9 +21,6 @@ _NEEDED_ROLES = {
 }
 """For each role, the servers that it cannot work without."""
 _CONFIGURED_IN_OWN_STAGE = (Role.NAMES, Role.INGRESS, Role.MONITORING)
-_SHARED_FILES = {"zk", "credential", "credentials", "credentials.env", "ca.pem"}
-_SHARED_SETTINGS = {"clientPort", "http_port", "https_port", "disable_http", "MESOS_zk", "LIBPROCESS_SSL_ENABLED"}
-"""Both ends of a connection must agree on these files and settings."""
 
 
 @dataclass
@@ -86,7 +83,7 @@ class Expectations:
 
         # The operation does not know what it would change outside --limit.
         limit, files = self.observer.context.limit, self.baseline.changed_files
-        if not any(posixpath.basename(path) in _SHARED_FILES or files[path] & _SHARED_SETTINGS for path in files):
+        if not any(is_shared_change(path, settings) for path, settings in files.items()):
             return False
         is_selected = any(selected.name == host for selected in limit.hosts) or host in self.baseline.changed_hosts
         return not is_selected or (limit.stages is not None and component.stage not in limit.stages)

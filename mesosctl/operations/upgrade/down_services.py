@@ -15,11 +15,11 @@ from functools import partial
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.model.report import Report, Status
+from mesosctl.model.report import Action, Report, Status
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade.steps import find_services_meant_to_run
-from mesosctl.operations.upgrade.voters import HostService, add_server_statuses, find_down, list_voters
+from mesosctl.operations.upgrade.voters import HostService, add_server_statuses, find_active, find_down, list_voters
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.components import COMPONENTS
@@ -50,20 +50,20 @@ def choose_voters_to_start(
     if dry_run.interrupted:
         raise KeyboardInterrupt
     running = find_services_meant_to_run(list(statuses.values()))
-    active = {(name, one.name) for name, host in statuses.items() for one in host.services if one.state == "active"}
+    active = find_active(statuses)
     selected = {host.name for host in context.limit.hosts if host.name in statuses}
 
     needed: set[HostService] = set()
     for voters in groups:
-        service, required = voters.component.service, voters.count_required(dry_run)
+        service, restarted = voters.component.service, voters.find_affected(dry_run, {Action.RESTART})
         dependents = {later.service for later in COMPONENTS[COMPONENTS.index(voters.component) :]}
-        if len(voters.working) >= required or not any(running[name] & dependents for name in selected):
+        if voters.are_enough(voters.working, restarted) or not any(running[name] & dependents for name in selected):
             continue
 
         # Without a quorum, an intact voter does not work either, but joins as soon as the others are back.
         waiting = {name for name in voters.names if not voters.has_quorum and (name, service) in active}
         absent = voters.names - voters.working - waiting - selected
-        if len(voters.names - absent) < required:
+        if not voters.are_enough(voters.names - absent, restarted):
             what = f"{service} is down or cannot be reached, and the rollback needs it for the quorum"
             fix = "bring it back first (`mesosctl doctor` shows the cause). If --limit leaves it out, include it"
             refuse([Problem(id="no-spare-voter", hosts=tuple(sorted(absent)), text=what, fix=fix)])

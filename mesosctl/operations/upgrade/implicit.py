@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts.runtime import InstalledRuntime
-from mesosctl.model import Host
+from mesosctl.model import Host, Role
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import ClusterReader
@@ -24,9 +24,11 @@ from mesosctl.operations.upgrade import canary, libraries, voters
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import configuration_directory
+from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos import logins, security
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE, bundled_release, find_installed_runtime
+from mesosctl.tasks.shared_settings import SHARED_FILES, SHARED_FLAGS
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
@@ -38,8 +40,6 @@ RESOURCE_BY_RELEASE_PATH = {
     ZOOKEEPER: f"archive {ZOOKEEPER}",
 }
 """The paths of the releases. Each path maps to the name under which a dry run lists the replacement of that release."""
-SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_http_frameworks")
-"""Flags of masters and agents that other hosts must agree with."""
 
 
 @frozen(kw_only=True)
@@ -205,8 +205,8 @@ def _changes_shared_settings(context: ClusterReader, host: Host, pending: set[tu
 
     directory = configuration_directory(cluster)
     installed = context.facts[host.name].mesos
-    # The keys of `READ_BY` are the names of the files with credentials and certificates.
-    shared_files: tuple[str, ...] = ("zk", "masters", *security.READ_BY)
+    # `READ_BY` adds the host's certificate and ACLs, whose old versions a rollback must not bring back.
+    shared_files: tuple[str, ...] = (*SHARED_FILES, *security.READ_BY)
     programs = filter(None, (installed.master, installed.agent))
     if logins.uses_login_files(cluster) and any("logins" not in program.flags for program in programs):
         # In older versions of mesosctl, all agents shared one credential. This host still uses it, and the upgrade
@@ -217,10 +217,13 @@ def _changes_shared_settings(context: ClusterReader, host: Host, pending: set[tu
     if any((host.name, f"file {directory}/{name}") in pending for name in shared_files):
         return True
 
-    # Compare the flags that the master and the agent have now with the flags that the inventory calls for.
-    for installed_program, declared_flags in ((installed.master, master_flags), (installed.agent, agent_flags)):
-        if installed_program and any(
-            installed_program.flags.get(flag) != declared_flags(cluster, host).get(flag) for flag in SHARED_FLAGS
-        ):
+    for role, program, build_flags in (
+        (Role.MASTER, installed.master, master_flags),
+        (Role.AGENT, installed.agent, agent_flags),
+        (Role.MARATHON, installed.marathon, build_marathon_flags),
+    ):
+        # The facts omit the flag `zk`, which may contain a password. The file `zk` changes with it.
+        flags = set(SHARED_FLAGS[role]) - {"zk"}
+        if program and any(program.flags.get(flag) != build_flags(cluster, host).get(flag) for flag in flags):
             return True
     return False

@@ -40,6 +40,8 @@ STOP_TASKS_SECONDS = 360
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
 RUN_COMMANDS = "run commands on the agents as root"
 """A phrase for security warnings. It says what anyone can do if a master, agent or Marathon requires no credentials."""
+ELECTION_SECONDS = 10
+"""How long a running voter may know no leader before it counts as down."""
 READY_TIMEOUT = 300
 """How many seconds a started master may take to learn who leads, or a started agent to register."""
 
@@ -220,9 +222,16 @@ def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
         ready_timeout=READY_TIMEOUT,
         port=cluster.mesos.master.port,
         # This query tells the leader from the followers. mesosctl restarts the masters one at a time, the leader last.
-        member=leadership_query,
+        member=_build_member_query(cluster, host),
         log=log_file(cluster, MASTER),
     )
+
+
+def _build_member_query(cluster: Cluster, host: Host) -> str:
+    """Return the query for the leadership, which is repeated for a while if the master answers but knows no leader."""
+    answers = f"{_build_get_command(master_flags(cluster, host), '/health')} | grep -q ^HTTP"
+    attempt = f"{build_leadership_query(cluster, host)} | grep . && break; {answers} || break"
+    return f"for _ in $(seq {ELECTION_SECONDS}); do {attempt}; command sleep 1; done"
 
 
 def agent_service(cluster: Cluster, host: Host, facts: Facts) -> Service:

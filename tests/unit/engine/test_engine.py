@@ -38,6 +38,7 @@ from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Service
 from mesosctl.settings.mask import HIDDEN, Mask
 from mesosctl.tasks import safety_checks
+from mesosctl.tasks.quorum import Quorum
 from mesosctl.transport import TransportError
 
 
@@ -64,7 +65,7 @@ class TestRolling:
         assert plan_restart_order(members(a="leader", b="", c="follower"), 2) == (["b"], ["c", "a"])
 
     def test_a_restart_that_would_cost_the_quorum_is_refused(self) -> None:
-        failure = check_quorum_for_restart("a", members(a="leader", b="follower"), 3)
+        failure = check_quorum_for_restart("a", members(a="leader", b="follower"), Quorum(3))
         assert failure is not None
         assert failure.cause == "quorum"
 
@@ -76,10 +77,10 @@ class TestRolling:
         assert plan_restart_order(members(a="", b="leader"), 0) == (["a"], ["b"])
 
     def test_with_all_members_there_each_may_go(self) -> None:
-        assert check_quorum_for_restart("a", members(a="leader", b="follower", c="follower"), 3) is None
+        assert check_quorum_for_restart("a", members(a="leader", b="follower", c="follower"), Quorum(3)) is None
 
     def test_a_single_server_may_restart(self) -> None:
-        assert check_quorum_for_restart("a", members(a="standalone"), 1) is None
+        assert check_quorum_for_restart("a", members(a="standalone"), Quorum(1)) is None
 
     def test_one_host_restarts_before_the_others(self) -> None:
         found = {name: RollingMember("", restarts=name != "b") for name in "abcd"}

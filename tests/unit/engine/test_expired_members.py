@@ -8,6 +8,7 @@ import pytest
 
 from mesosctl.engine.rolling import RollingMember, check_quorum_for_restart, plan_restart_order
 from mesosctl.resources.types import MEMBER_EXPIRED, MEMBER_RENEWABLE
+from mesosctl.tasks.quorum import Quorum
 from mesosctl.tasks.status import majority
 
 MODES = ("follower", "", MEMBER_EXPIRED, MEMBER_RENEWABLE)
@@ -19,7 +20,7 @@ def list_restarts(members):
     together, one_by_one = plan_restart_order(members, majority(len(members)))
     members = members | {name: members[name].assume_applied() for name in together}
     groups = [{name for name in together if members[name].restarts}]
-    groups += [{name} for name in one_by_one if not check_quorum_for_restart(name, members, len(members))]
+    groups += [{name} for name in one_by_one if not check_quorum_for_restart(name, members, Quorum(len(members)))]
     return [group for group in groups if group]
 
 
