@@ -149,7 +149,7 @@ class AgentRestarts:
         with suppress(MesosctlError):
             return observer.fetch_task_statuses()
 
-        observer.observe(())  # logs in again, and finds a new leader
+        self.judge.find_leader_again()
         try:
             return observer.fetch_task_statuses()
         except MesosctlError as error:

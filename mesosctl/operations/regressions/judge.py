@@ -14,7 +14,7 @@ from mesosctl.operations.regressions.baseline import LAUNCHING, OFFER_KINDS, Abi
 from mesosctl.operations.regressions.expectations import Expectations
 from mesosctl.operations.regressions.launches import LaunchResult
 from mesosctl.operations.regressions.observer import Observer
-from mesosctl.operations.regressions.services import KEEPS_EXITING, STEADY_SECONDS, Observation, find_leading_master
+from mesosctl.operations.regressions.services import KEEPS_EXITING, LEADERSHIP, STEADY_SECONDS, Observation, find_leading_master
 
 POLL_SECONDS = (0.25, 2.0)
 """The shortest and the longest pause between two queries. Queries take processor time from the starting services."""
@@ -72,7 +72,7 @@ class Judge:
         baseline = self.baseline
         result = self.observer.try_launch(agents, awaited=agents)
         if not result.has_answer:
-            self.observer.observe(())  # logs in again, and finds a new leader
+            self.find_leader_again()
             result = self.observer.try_launch(agents, awaited=agents)
         baseline.abilities |= {ability for ability, fault in result.offer_faults.items() if not fault}
 
@@ -173,7 +173,7 @@ class Judge:
                     self.note_silent_master(f"it was not checked whether a new task starts: {result.failure}")
                     break
                 time.sleep(POLL_SECONDS[1])
-                self.observer.observe(())  # another master may lead by now
+                self.find_leader_again()
                 continue
 
             if needs_task:
@@ -188,9 +188,15 @@ class Judge:
                 self._announce_wait(WITHHELD_SECONDS, withheld)
         return withheld | self._judge_attempts(results)
 
+    def find_leader_again(self) -> None:
+        """Prepare to repeat a question to the master: log in again if necessary, and wait for the end of an election."""
+        is_worth_waiting = not (self.observer.unanswered or LEADERSHIP in self.inherited_faults)
+        if self.await_services(self.baseline.abilities & {LEADERSHIP} if is_worth_waiting else ()):
+            self.observer.note_unanswered("the agents were not checked: no master leads")
+
     def note_silent_master(self, text: str) -> None:
         """Report a question that the master has not answered. If it answered before the change, restarts must stop."""
-        # It never answers at a site that forbids tunnels. A missing leader is judged with the services.
+        # It never answers at a site that forbids tunnels. `find_leader_again` judges a missing leader.
         has_answered = any(ability.kind in OFFER_KINDS for ability in self.baseline.abilities)
         if has_answered and find_leading_master(self.observer.statuses):
             self.observer.note_unanswered(text)

@@ -19,6 +19,7 @@ STEADY_SECONDS = 10.0
 """How long a service must work without a break, once it has been seen to exit or to reconnect by itself."""
 ROLE_BY_SERVICE = {component.service: component.role for component in COMPONENTS}
 SUBSCRIPTION = Ability(Role.MARATHON, Kind.CONNECTS)
+LEADERSHIP = Ability(Role.MASTER, Kind.SERVES)
 KEEPS_EXITING = "keeps exiting"
 _NOT_REGISTERED = "is not registered with the master"
 
@@ -57,7 +58,7 @@ def assess_abilities(
 
     # Followers keep pointing to a leader for a while after it has gone.
     if leader or all(host.name in statuses for host in cluster.with_role(Role.MASTER)):
-        observations[Ability(Role.MASTER, Kind.SERVES)] = Observation("" if leader else "has no leader", leader)
+        observations[LEADERSHIP] = Observation("" if leader else "has no leader", leader)
     return observations
 
 
