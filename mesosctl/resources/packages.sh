@@ -246,13 +246,19 @@ unpackages() {
 
 	_names=$(printf '%s ' $(printf '%s\n' $_gone | cut -d = -f 1))
 	_others= _in_use=
-	for _name in $(removals "$2" remove "$_names"); do
+	# The rehearsal also fails if the packages are gone already.
+	if ! _along=$(removals "$2" remove "$_names") && [ "$(missing "$2" "$_names")" != "$_names" ]; then
+		say "$1" note "${_names}stays, because $2 cannot tell what else it would remove"
+		say "$1" ok kept
+		return
+	fi
+	for _name in $_along; do
 		if recorded "site-package $_name" || find_site_unit "$2" "$_name"; then _in_use="$_in_use $_name"
 		elif [ -z "$(notes_on "$2" "$_name")" ]; then _others="$_others $_name"
 		fi
 	done
 	# an automatically installed package that nothing needs any more is left over from removed software
-	if [ "$2" = apt ] && [ -n "$_others" ]; then _others=$(apt-mark showmanual $_others 2>/dev/null | tr '\n' ' '); fi
+	if [ "$2" = apt ] && [ -n "$_others" ] && _manual=$(apt-mark showmanual $_others 2>/dev/null); then _others=$_manual; fi
 	_others=$_others$_in_use
 	if [ -n "$_others" ]; then
 		say "$1" note "${_names}stays, because it is needed by $(echo $_others)"

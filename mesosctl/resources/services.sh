@@ -2,10 +2,11 @@
 
 # unit NAME MANAGER: sets loaded, masked, active, exiting and enabled ("" or 1) of a service. One that systemd starts again and
 # again is active: it is meant to run. One that is enabled only until the next boot is not enabled.
+# Fails if systemd does not answer.
 unit() {
 	loaded= masked= active= exiting= enabled= stale=
 	if [ "$2" = systemd ]; then
-		_show=$(systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p NeedDaemonReload "$1.service" 2>/dev/null)
+		_show=$(systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p NeedDaemonReload "$1.service" 2>/dev/null) || return
 		case "$nl$_show$nl" in *"${nl}LoadState=loaded$nl"*) loaded=1 ;; *"${nl}LoadState=masked$nl"*) masked=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}ActiveState=active$nl"* | *"${nl}ActiveState=reloading$nl"* | *"${nl}ActiveState=activating$nl"*) active=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}UnitFileState=disabled$nl"* | *"${nl}UnitFileState=$nl"* | *"${nl}UnitFileState=masked"* | *=enabled-runtime*) ;; *) enabled=1 ;; esac
@@ -17,6 +18,9 @@ unit() {
 		case "$(echo /etc/rc[2-5].d/S[0-9][0-9]"$1")" in *"["*) ;; *) enabled=1 ;; esac
 	fi
 }
+
+# require_unit INDEX NAME MANAGER: like `unit`. A running service that passed for stopped would restart out of turn, or lose its files.
+require_unit() { unit "$2" "$3" || fail "$1" "systemctl does not report the state of $2; try \`systemctl status\` on the host"; }
 
 # is_ready COMMAND
 is_ready() { (eval "$1") >/dev/null 2>&1; }
@@ -118,7 +122,7 @@ is_unfinished() {
 # only_restarts if nothing else is of interest.
 service() {
 	if [ -n "${only_restarts-}" ] && [ -z "$9" ] && ! may_restart "$2" "${12}"; then say "$1" ok; return; fi
-	if is_settled "$2"; then loaded=1 masked= active=1 exiting= enabled=1 stale=; else unit "$2" "$3"; fi
+	if is_settled "$2"; then loaded=1 masked= active=1 exiting= enabled=1 stale=; else require_unit "$@"; fi
 	note_drop_ins "$1" "$2"
 	[ -z "$exiting" ] || say "$1" note "$2 has exited, and systemd is starting it again; if that repeats, run mesosctl doctor"
 	_unmask= masked_companions=
@@ -129,7 +133,7 @@ service() {
 	[ -n "$active" ] || [ "${12}" = 0 ] || _others=$(strangers "$2" "${12}" | awk '{ printf " %s", $1 }')
 	if { [ -z "$loaded" ] || [ -n "$_unmask" ]; } && [ "$w" = 1 ] && [ "$3" = systemd ] && [ "$6" = 0 ]; then
 		load_unit "$@"
-		unit "$2" "$3"
+		require_unit "$@"
 	fi
 	if [ -n "$9" ] && [ "$w" = 0 ]; then
 		_member=
@@ -182,7 +186,7 @@ service() {
 # that the service has replaced.
 unservice() {
 	if ! recorded "started $2" && ! recorded "enabled $2"; then say "$1" ok; return; fi
-	unit "$2" "$3"
+	require_unit "$@"
 	_replaced=
 	[ "$4" = 0 ] || _replaced=$(printf '%s\n' "$manifest" | sed -n "s/^replaced $2 //p")
 	_do=

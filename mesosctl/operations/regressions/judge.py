@@ -14,7 +14,13 @@ from mesosctl.operations.regressions.baseline import LAUNCHING, OFFER_KINDS, Abi
 from mesosctl.operations.regressions.expectations import Expectations
 from mesosctl.operations.regressions.launches import LaunchResult
 from mesosctl.operations.regressions.observer import Observer
-from mesosctl.operations.regressions.services import KEEPS_EXITING, LEADERSHIP, STEADY_SECONDS, Observation, find_leading_master
+from mesosctl.operations.regressions.services import (
+    KEEPS_EXITING,
+    LEADERSHIP,
+    STEADY_SECONDS,
+    Observation,
+    find_leading_master,
+)
 
 POLL_SECONDS = (0.25, 2.0)
 """The shortest and the longest pause between two queries. Queries take processor time from the starting services."""

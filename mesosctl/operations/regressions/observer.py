@@ -33,6 +33,10 @@ from mesosctl.templates.filters import sh
 _NO_LEADER = "no leading master was found"
 
 
+def _is_systemd_silent(answer: PrintedValues) -> bool:
+    return not all(properties for _, properties in answer.pairs("unit"))
+
+
 @dataclass
 class Observer:
     """Makes all queries of the check. It contacts only hosts that the operation has logged in to already."""
@@ -96,9 +100,10 @@ class Observer:
             return "".join((build_units_script(cluster, host), *questions))
 
         answers, failures = ask_without_failing(self.run, hosts, build_script)
+        silent = [host for host in hosts if host.name in answers and _is_systemd_silent(answers[host.name])]
+        answers |= ask_without_failing(self.run, silent, build_script)[0]
         for name, answer in answers.items():
-            # Without this test, the baseline would lack the host's services, as if they had never run.
-            if name not in self.statuses and not all(fields for _, fields in answer.pairs("unit")):
+            if _is_systemd_silent(answer):
                 failures[name] = HostFailure(cause=NOT_CHECKED, message="systemctl does not answer")
             status = parse_host_status(answer, self.cluster.host(name), self.run.mask)
             last = self.statuses.get(name, status).standings

@@ -170,12 +170,12 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     in_use: list[str] = []
     for host in unselected_agents:
         facts = run.facts.get(host.name)
-        if facts and (facts.mesos.tasks or facts.mesos.volumes):
+        if not facts or facts.mesos.tasks or facts.mesos.volumes:  # an agent that does not answer may have some
             in_use.append(host.name)
     if not in_use:
         return []
 
-    what = f"this would delete all apps, although their tasks or volumes on {host_list(in_use, 60)} would stay"
+    what = f"this would delete all apps, although any tasks or volumes on {host_list(in_use, 60)} would stay"
     fix = "reset the whole cluster, or move the server to another host: mesosctl replace HOST NEW=ADDRESS"
     return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
 

@@ -68,6 +68,7 @@ class Rollback(Operation[RollbackPlan, RolledBack]):
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
+        canary.require_answers(context, run.report)
         statuses, status_report = canary.gather_statuses(context)
         if not former.releases:
             if status_report.failed:  # a host that did not answer may be the one that was upgraded

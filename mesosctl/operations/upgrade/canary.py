@@ -1,7 +1,7 @@
 """Rolls out an upgrade: first to a few hosts, the *canaries*, and to all others only if the canaries still work.
 
 The canaries are rolled back automatically if the upgrade fails on one of them, or if the cluster can no longer do
-what it could before (see `operations/regressions`). If that check gets no answer, the upgrade only stops.
+what it could before (see `operations/regressions`). If a host stops answering, the upgrade only stops.
 
 `mesosctl upgrade` uses this module, and so does a `mesosctl bootstrap` that changes the version.
 """
@@ -17,7 +17,7 @@ from mesosctl.inspection.status import status
 from mesosctl.model import Host
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.base import Outcome
-from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.stage_guard import NOT_CHECKED
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.frozen import frozen
@@ -49,6 +49,15 @@ def gather_statuses(context: ClusterReader) -> tuple[dict[str, HostStatus], Repo
     return {host.host: host for host in cluster.hosts if run.is_alive(host.host)}, run.report
 
 
+def require_answers(context: ClusterReader, report: Report) -> None:
+    """Raise MesosctlError if a host has reported its facts, but has failed in this later query of the plan.
+
+    The host would otherwise be changed, or left out, as if it had no services and no previous version.
+    """
+    reached = {name: host for name, host in report.hosts.items() if name in context.facts}
+    raise_if_failed(replace(report, hosts=reached), "nothing was changed; run this again")
+
+
 def roll_out(
     context: ClusterWriter,
     before: Mapping[str, HostStatus],
@@ -69,7 +78,8 @@ def roll_out(
         report = context.on(*canaries).apply_steps(steps, diff=context.diff, guarded=True)
         guard = context.lazy_guard.guard if context.lazy_guard else None
         # A rollback would restart services too, and nothing is known against the new version.
-        if report.interrupted or any(failure.cause == NOT_CHECKED for failure in report.failures.values()):
+        causes = {failure.cause for failure in report.failures.values()}
+        if report.interrupted or NOT_CHECKED in causes or causes - {"held-back", "quorum"} == {"connection-lost"}:
             return Upgraded(report=report)
 
         if report.failed:
@@ -127,10 +137,13 @@ def _roll_back(context: ClusterWriter, before: Mapping[str, HostStatus], canarie
     with context.open_run() as run:
         former = upgrade.gather_former_version(run)
     steps = upgrade.rollback_steps(upgrade.find_services_meant_to_run(list(before.values())), former.packages)
-    rollback_report = replace(context, action="rollback").on(*canaries).apply_steps(steps)
+    # A canary whose previous packages are unknown must keep its record of them for `mesosctl rollback`.
+    answered = [host for host in canaries if run.is_alive(host.name)]
+    report = replace(context, action="rollback").on(*answered).apply_steps(steps) if answered else run.report
+    failed = {*run.report.failures, *report.failures}
 
     return CanaryFailure(
         canaries=names,
-        not_restored=names if rollback_report.interrupted else list(rollback_report.failures),
+        not_restored=[name for name in names if report.interrupted or name in failed],
         possibly_upgraded=sorted(former.releases.keys() - set(names)),
     )

@@ -60,7 +60,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         cost a quorum. An earlier upgrade that `bootstrap` made is finalized automatically.
         """
         packages = self._resolve_packages(context)
-        before, _ = canary.gather_statuses(context)
+        before, status_report = canary.gather_statuses(context)
+        canary.require_answers(context, status_report)
         context.check_steps(upgrade.upgrade_steps(packages))
         library_plan = libraries.plan_libraries(context)
         steps = upgrade.upgrade_steps(packages, library_plan.renewed_hosts)
@@ -79,6 +80,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         if hosts_to_upgrade and any(host.former_version for host in before.values()):
             with context.open_run() as run:
                 former = upgrade.gather_former_version(run)
+            canary.require_answers(context, run.report)
             upgrade.refuse_unfinalized(former, hosts_to_upgrade)
             finalizes_earlier = former.blocks(hosts_to_upgrade)
 
@@ -124,6 +126,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
                 packages = package_versions.query_hosts(
                     run, package_versions.choose_requested_versions(run, self.chosen_versions)
                 )
+        canary.require_answers(context, run.report)
         choice.refuse_unavailable(packages, self.chosen_versions)
         return packages
 
@@ -152,6 +155,7 @@ class Finalize(Operation[FinalizePlan, Outcome]):
         refuse(downgrade.find_refusals(context.cluster, context.facts), context.accepted, command="upgrade --finalize")
 
         statuses, status_report = canary.gather_statuses(context)
+        canary.require_answers(context, status_report)
         is_upgraded = any(host.former_version for host in statuses.values())
         if not is_upgraded and _has_version_of_mesosctl(context):
             return FinalizePlan(pending=False, report=status_report)

@@ -121,9 +121,11 @@ def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -
     if not hosts_to_upgrade:
         return None
 
-    before, _ = canary.gather_statuses(context)
+    before, status_report = canary.gather_statuses(context)
+    canary.require_answers(context, status_report)
     with context.open_run() as run:
         former = upgrade.gather_former_version(run)
+    canary.require_answers(context, run.report)
 
     other_changes = _describe_other_changes(context, pending)
     why_not = _explain_missing_canary(context, other_changes) if use_canary else "--no-canary is given"

@@ -33,13 +33,15 @@ zk_same() { [ "$1" = "$2" ] || [ "$1" -ef "$2" ] || [ "$1/version-2" -ef "$2/ver
 # zk_free KIND FROM TO: refuses a place that has data of another server, or too little room.
 zk_free() {
 	! zk_same "$2" "$3" || return 0
-	if [ ! -f "$3/.mesosctl-$1" ] && [ -n "$(zk_files "$1" "$3" -print -quit)" ]; then
+	_present=$(zk_files "$1" "$3" -print -quit) || return
+	if [ ! -f "$3/.mesosctl-$1" ] && [ -n "$_present" ]; then
 		echo "$3 already holds data of a ZooKeeper server: nothing was moved there"
 		return 1
 	fi
 	[ "$(stat -L -c %m "$2")" != "$(stat -L -c %m "$3")" ] || return 0
 	_need=$(zk_files "$1" "$2" -exec du -skc {} + | awk '$2 == "total" { sum += $1 } END { print int(sum) }')
 	_room=$(df -Pk "$3" | awk 'NR == 2 { print $4 }')
+	[ -n "$_room" ] || { echo "df does not report the free space of $3: nothing was moved there" && return 1; }
 	if [ "$_need" -ge "$_room" ]; then
 		echo "$3 has $((_room / 1024)) MB free, and the data at $2 take $((_need / 1024)) MB: nothing was moved there"
 		return 1

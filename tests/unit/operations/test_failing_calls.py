@@ -10,6 +10,7 @@ import pytest
 
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
+from mesosctl.errors import ExitCode
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from tests.helpers.toolkit.fake_services import MISTAKES
@@ -45,18 +46,31 @@ def cluster(cli, monkeypatch):
     return cluster
 
 
-def find_violation(clean, outcome):
-    """Return what is wrong with the outcome of a run in which a call has failed, or ""."""
-    if "Traceback" in outcome.output:
-        return "it has crashed"
+def find_violation(cluster, line, clean, failure):
+    """Run the command with the failure, and return what is wrong with the outcome, or ""."""
+    outcome, call = cluster.run(line, failure), failure.call
+    has_told = outcome.code or outcome.warnings - clean.warnings
+    if outcome.code == ExitCode.INTERNAL:
+        return f"it has crashed: {outcome.output[-300:]}"
+
+    # A leader that cannot be asked even before the change gives no baseline, so only a warning can be expected.
+    if clean.code and (call == ("m1", "facts", 0) or (call == ("m1", "launch", 0) and failure.lasts)):
+        return "" if has_told else "it has not warned"
+    # The new version may be why a step fails or hangs on a canary.
+    is_failed_step = call.kind in ("facts", "dry run", "write") and failure.cause != "connection-lost"
+    if is_failed_step and "rolling back" in outcome.output:
+        return "" if len({host for host, _ in outcome.effects}) <= 2 else "it has changed more than the two canaries"
+
     extra = outcome.effects - clean.effects
     if clean.code:  # the run stops at its canary, whose place another host may take
         extra = Counter(id for _, id in outcome.effects) - Counter(id for _, id in clean.effects)
     if extra:
         return f"it has also changed {sorted(extra)}"
     has_recovered = (outcome.code, outcome.effects) == (clean.code, clean.effects)
-    if not (has_recovered or outcome.code or outcome.warnings - clean.warnings):
+    if not (has_recovered or has_told):
         return "it has neither recovered, warned nor failed"
+    if clean.code and not outcome.code and not cluster.run("bootstrap -y").code:
+        return "the next run does not notice the mistake either"
     return ""
 
 
@@ -79,9 +93,6 @@ def test_a_failed_call_is_noticed_and_does_no_further_harm(cluster, scenario, tm
     violations = []
     for failure in failures:
         restore()
-        outcome = cluster.run(line, failure)
-        if clean.code and not outcome.code and not cluster.run("bootstrap -y").code:
-            violations.append(f"{failure}: the next run does not notice the mistake either")
-        if violation := find_violation(clean, outcome):
+        if violation := find_violation(cluster, line, clean, failure):
             violations.append(f"{failure}: {violation}")
     assert not violations, "\n".join(violations)

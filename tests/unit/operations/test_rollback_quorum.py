@@ -10,7 +10,7 @@ import yaml
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.status import status
-from mesosctl.operations.upgrade import steps
+from mesosctl.operations.upgrade import steps, voters
 from mesosctl.resources.types import Service
 from mesosctl.tasks.common.former_version import make_discard_command
 from mesosctl.tasks.components import list_components
@@ -30,6 +30,7 @@ class UpgradedHosts(fake_hosts.FakeHosts):
         self.down = {}
         """The state of each service that is not active."""
         self.unstartable = set()
+        self.leaderless = set()
         self.unchanged = set()
         """The names of the services that the upgrade has not touched."""
         self.started = []
@@ -54,7 +55,8 @@ class UpgradedHosts(fake_hosts.FakeHosts):
         for component in list_components(host):
             state = self.down.get((host.name, component.service), "active")
             services.append(ServiceState(name=component.service, state=state))
-            standings[component.role] = Mock(state=RoleState.FOLLOWER if state == "active" else RoleState.NONE)
+            works = state == "active" and (host.name, component.service) not in self.leaderless
+            standings[component.role] = Mock(state=RoleState.FOLLOWER if works else RoleState.NONE)
         return HostStatus(
             host=host.name,
             services=tuple(services),
@@ -247,6 +249,31 @@ def test_an_upgrade_that_costs_no_quorum_is_made(cli, outdated_hosts, down, unch
     outdated_hosts.down, outdated_hosts.unchanged = dict(down), unchanged
     cli(f"upgrade -y {options}")
     assert outdated_hosts.started
+
+
+def test_an_upgrade_waits_for_a_master_that_briefly_knows_no_leader(cli, outdated_hosts, monkeypatch):
+    outdated_hosts.leaderless = {("m3", MASTER)}
+    monkeypatch.setattr(voters, "time", Mock())
+    assert "no-spare-voter" in cli("upgrade -y", ExitCode.REFUSED).err
+
+    voters.time.sleep = lambda _: outdated_hosts.leaderless.clear()
+    cli("upgrade -y")
+
+
+def test_a_voter_that_starts_after_the_canaries_counts_for_the_later_restarts(cli, outdated_hosts):
+    outdated_hosts.down, outdated_hosts.started = {("m3", "zookeeper"): "inactive"}, [("m1", "zookeeper")]
+    cli("upgrade -y")
+    assert [name for name, service in outdated_hosts.started if service == "zookeeper"] == ["m1", "m3", "m2"]
+
+
+def test_a_refusal_tells_a_stopped_voter_from_an_unreachable_one(cli, outdated_hosts):
+    servers = {f"m{n}": {"address": f"192.0.2.{n}", "roles": ["master"]} for n in range(1, 6)}
+    servers["m1"]["roles"] += ["zookeeper", "agent"]
+    Path("inventory.yaml").write_text(yaml.safe_dump({"name": "demo", "hosts": servers}))
+    outdated_hosts["m5"].is_up, outdated_hosts.down = False, {("m4", MASTER): "inactive"}
+    refusal = cli("upgrade -y", ExitCode.REFUSED).err
+    assert "m4: mesos-master is down" in refusal
+    assert "m5: cannot be reached" in refusal
 
 
 def test_bootstrap_tries_no_canary_that_would_cost_the_quorum(cli, outdated_hosts, monkeypatch):

@@ -249,7 +249,9 @@ def test_no_host_leaves_a_cluster_without_a_quorum(line, mesosctl, hosts):
     assert (control_machine(), hosts.written) == (before, [])
 
 
-def test_a_partial_reset_does_not_delete_the_apps_of_the_other_hosts(mesosctl, hosts):
+@pytest.mark.parametrize("is_up", [True, False])
+def test_a_partial_reset_does_not_delete_the_apps_of_the_other_hosts(mesosctl, hosts, is_up):
+    hosts["a1"].is_up = is_up
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=MesosFacts(tasks=("web.1",)))
     line = "reset --data --limit zookeeper --yes-really demo"
     assert "[last-server]" in mesosctl(line, 4).err
