@@ -20,7 +20,7 @@ unit() {
 }
 
 # require_unit INDEX NAME MANAGER: like `unit`. A running service that passed for stopped would restart out of turn, or lose its files.
-require_unit() { unit "$2" "$3" || fail "$1" "systemctl does not report the state of $2; try \`systemctl status\` on the host"; }
+require_unit() { unit "$2" "$3" || fail "$1" "systemd does not report the state of $2; check it on the host, and run this again"; }
 
 # is_ready COMMAND
 is_ready() { (eval "$1") >/dev/null 2>&1; }

@@ -195,7 +195,7 @@ class Judge:
         return withheld | self._judge_attempts(results)
 
     def find_leader_again(self) -> None:
-        """Prepare to repeat a question to the master: log in again if necessary, and wait for the end of an election."""
+        """Prepare to repeat a question to the master: log in again if necessary, and wait out an election."""
         is_worth_waiting = not (self.observer.unanswered or LEADERSHIP in self.inherited_faults)
         if self.await_services(self.baseline.abilities & {LEADERSHIP} if is_worth_waiting else ()):
             self.observer.note_unanswered("the agents were not checked: no master leads")

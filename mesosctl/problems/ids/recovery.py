@@ -64,7 +64,7 @@ IDS = (
         IdKind.REFUSAL,
         "no-spare-voter",
         meaning="Upgrades and rollbacks restart the ZooKeeper servers and masters one at a time. So many are already "
-        "down that one restart would leave no majority, and the cluster could not start or replace tasks.",
+        "down that one restart would leave no quorum, and the cluster could not start or replace tasks.",
         advice="Bring those servers back. If they are permanently lost, run `mesosctl remove HOST --force` or "
         "`mesosctl replace OLD NEW --force` first. After that, an earlier upgrade can no longer be rolled back.",
     ),
