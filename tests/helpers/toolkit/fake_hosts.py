@@ -115,6 +115,8 @@ class FakeHosts(dict):
             self._reach(host.name)
             if program == pool.EMPTY_PROGRAM:
                 return
+            if program.endswith("sshd -t\n"):
+                raise TransportError("failed", "a fake host has no sshd", host=host.name)
             if f"\nunlock {fake.lock}\n" in program:
                 fake.lock = ""
             nonce = program.partition("main() {")[2].split()[0].removeprefix("n=")

@@ -14,7 +14,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from tests.helpers.toolkit.fake_services import MISTAKES
-from tests.unit.operations.failing_calls import CAUSES, FailingCalls, Failure
+from tests.unit.operations.failing_calls import CAUSES, Call, FailingCalls, Failure
 
 GOOD_EDITS = [("mesos.agent.flags.gc_delay", "3days"), ("mesos.master.flags.offer_timeout", "5mins")]
 SCENARIOS = {
@@ -96,3 +96,24 @@ def test_a_failed_call_is_noticed_and_does_no_further_harm(cluster, scenario, tm
         if violation := find_violation(cluster, line, clean, failure):
             violations.append(f"{failure}: {violation}")
     assert not violations, "\n".join(violations)
+
+
+def test_an_upgrade_changes_nothing_if_a_host_misses_a_query_of_the_plan(cluster):
+    cluster.set(*GOOD_EDITS[0])
+    outcome = cluster.run("upgrade -y", Failure(Call("a1", "query", 0), "timeout", lasts=False))
+    assert (outcome.code, outcome.effects) == (ExitCode.FAILED, set())
+
+
+def test_an_unchecked_canary_is_neither_followed_nor_rolled_back(cluster):
+    cluster.set(*GOOD_EDITS[0])
+    cluster.on_restart = lambda *_: cluster.cut_off.add("a1")
+    outcome = cluster.run("upgrade -y")
+    assert (outcome.code, "not-checked" in outcome.output) == (ExitCode.FAILED, True)
+    assert "rolling back" not in outcome.output
+    assert "a2" not in dict(outcome.effects)
+
+
+def test_a_check_logs_in_again_after_one_lost_connection(cluster):
+    cluster.set(*GOOD_EDITS[0])
+    outcome = cluster.run("bootstrap -y", Failure(Call("m1", "query", 0), "connection-lost", lasts=False))
+    assert (outcome.code, "checked" in outcome.output, cluster.baselines) == (ExitCode.OK, False, {})
