@@ -47,7 +47,9 @@ class Limits:
         "The most files that a service may have open. The bundled runtime's containers get at least as many, if the "
         "host permits that.",
     )
-    nproc: int = setting(32768, form.COUNT, "The most processes that a service may have.")
+    nproc: int = setting(
+        32768, form.COUNT, "The most processes of a user in login sessions. It does not limit services."
+    )
 
 
 @frozen(kw_only=True)

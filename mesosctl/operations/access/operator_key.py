@@ -68,6 +68,11 @@ def add_key_removal(context: ClusterReader, steps: Sequence[Step]) -> Sequence[S
     if not any(keys.has_own_operator_key(cluster, host, context.facts[host.name]) for host in reached):
         return steps
 
+    if cluster.ssh_keys.operator_key is None:
+        context.events.warn(
+            "warning: the servers remember `ssh_keys.operator_key: false`, although the inventory does not say so. To "
+            "keep your operator key, set it to true"
+        )
     if obstacle := _explain_why_key_stays(context):
         context.events.warn(f"warning: this cluster should have no operator key, but yours stays, because {obstacle}")
         return steps

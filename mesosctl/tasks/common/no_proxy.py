@@ -135,10 +135,17 @@ def always_bypasses_proxy(cluster: Cluster, target: str) -> bool:
 
 def list_warnings(cluster: Cluster) -> list[str]:
     """Return a sentence for each probable mistake in the inventory's `no_proxy`."""
-    globs = [name for name in cluster.proxy.no_proxy.hosts if "*" in name]
-    if not globs:
-        return []
-    return [f"no_proxy.hosts has {', '.join(globs)}: only Java supports wildcards; use a domain or a network instead"]
+    messages = []
+    if globs := [name for name in cluster.proxy.no_proxy.hosts if "*" in name]:
+        messages.append(
+            f"no_proxy.hosts has {', '.join(globs)}: only Java supports wildcards; use a domain or a network instead"
+        )
+    if not cluster.proxy.no_proxy.nodes and not all(covers(cluster, host.address) for host in cluster.hosts):
+        messages.append(
+            "no_proxy.nodes is false, so tasks' downloads and other requests to the cluster's own hosts will use "
+            "the proxy, and fail unless it can reach them"
+        )
+    return messages
 
 
 def list_limitations(cluster: Cluster) -> list[str]:

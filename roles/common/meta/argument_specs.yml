@@ -85,7 +85,8 @@ argument_specs:
                 default: 65536
               nproc:
                 type: int
-                description: 'The most processes that a service may have. Range: 1-1000000000.'
+                description: 'The most processes of a user in login sessions. It does not limit services.
+                  Range: 1-1000000000.'
                 default: 32768
       mesosctl_host:
         type: dict
