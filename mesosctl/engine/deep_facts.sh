@@ -36,6 +36,13 @@ knock() {
 if [ -d /etc/cloud ] && grep -qsiE "^manage_etc_hosts: *[\"']?(true|yes|template)" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg \
 	/var/lib/cloud/instance/cloud-config.txt; then tell cloud_init_hosts 1; fi
 if [ -f /var/lib/dpkg/info/aventer-mesos.md5sums ] || rpm -q aventer-mesos >/dev/null 2>&1; then tell clusterd 1; fi
+# The last file in the order of `sysctl --system` that sets forwarding decides.
+for _name in $(printf '%s\n' /etc/sysctl.d/*.conf /run/sysctl.d/*.conf | sed 's,.*/,,' | grep -vF '*' | LC_ALL=C sort -u) ''; do
+	_file=/etc/sysctl.d/$_name
+	[ -e "$_file" ] || _file=/run/sysctl.d/$_name
+	[ -n "$_name" ] || _file=/etc/sysctl.conf
+	grep -sHE '^[[:space:]]*-?net.ipv4.(ip_forward|conf.all.forwarding)[[:space:]]*=' "$_file"
+done | sed -n "\$s/^\([^:]*\):.*=[[:space:]]*0[[:space:]]*\$/$n no_forwarding \1/p"
 # A container sees the load of its whole machine, so all of that machine's processors are counted.
 if read -r _load _ 2>/dev/null </proc/loadavg; then tell load "$_load $(grep -c '^cpu[0-9]' /proc/stat)"; fi
 for _name in $names; do beside look_up "$_name"; done

@@ -115,6 +115,8 @@ class DockerFacts:
     """The engine's last restart, if that was within the last hour. Only `check` and `doctor` collect this."""
     bridge_mtu: int | None = None
     """The MTU of containers on the default bridge of the running engine. Only `check` and `doctor` collect it."""
+    no_forwarding_file: str = ""
+    """The sysctl file that switches IP forwarding off. Only `check` and `doctor` collect it."""
     sources: tuple[AptSource, ...] = ()
     """The apt sources that point to Docker's repository. The source that mesosctl has written is left out."""
     uses_centos_8_folder: bool = False
@@ -220,6 +222,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         site_containers=tuple(sorted(name for name in answer.all("docker_name") if not _TASK_CONTAINER.match(name))),
         containers=tuple(sorted(task or name for name, task in answer.pairs("docker_container"))),
         recent_restart=_parse_recent_restart(answer),
+        no_forwarding_file=answer.first("no_forwarding"),
         bridge_mtu=int(mtu) if (mtu := answer.first("docker_mtu")).isdecimal() else None,
         sources=tuple(AptSource(*words) for line in answer.all("docker_source") if len(words := line.split()) == 4),
         uses_centos_8_folder=bool(answer.first("docker_centos_8")),

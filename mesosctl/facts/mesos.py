@@ -48,6 +48,7 @@ MARATHON_FLAGS = (
     "mesos_user",
     "enable_features",
     "default_accepted_resource_roles",
+    "limits",
 )
 """The flags of Marathon that the safety checks compare."""
 

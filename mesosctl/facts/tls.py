@@ -26,6 +26,8 @@ class TlsFacts:
     """See `tasks/marathon/own_keystore.py`."""
     protects_monitoring: bool = False
     """Whether the node exporter is set up with TLS and a password."""
+    ingress_certificates: tuple[str, ...] = ()
+    """The certificates that the host's ingress serves, without their chains and keys."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -46,4 +48,8 @@ def read(answer: PrintedValues) -> TlsFacts:
         keystore=answer.first("tls_keystore"),
         keystore_stamp=answer.first("tls_keystore_stamp"),
         protects_monitoring=bool(answer.first("tls_monitoring")),
+        ingress_certificates=tuple(
+            f"-----BEGIN{rest}"
+            for rest in base64.b64decode(answer.first("tls_ingress")).decode(errors="replace").split("-----BEGIN")[1:]
+        ),
     )

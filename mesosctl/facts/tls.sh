@@ -23,3 +23,7 @@ if [ -f "$tls_keystore" ]; then
 	note tls_keystore_stamp "$(cat "$marathon/conf/keystore.sha256" 2>/dev/null)"
 fi
 [ ! -f /etc/mesos-node-exporter/web.yml ] || note tls_monitoring 1
+if [ -d /run/mesos-ingress/chains ]; then
+	note tls_ingress "$(awk 'FNR == 1 { seen = 0 } /^-----BEGIN CERTIFICATE/ { first = !seen++ } first; /^-----END/ { first = 0 }' \
+		/run/mesos-ingress/chains/*.pem 2>/dev/null | base64 -w 0)"
+fi

@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import HostView
-from mesosctl.model import Role
-from mesosctl.problems import Problem
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import list_some
 from mesosctl.tasks.docker import bridge, daemon_json, daemon_state, mtu
 from mesosctl.tasks.network.addresses import is_address_missing
@@ -53,6 +53,8 @@ def check_docker_network(view: HostView) -> Problem:
 
     hidden = bridge.find_hidden_addresses(view.cluster, view.host, view.facts)
     if not hidden:
+        if warning := find_forwarding_warning(view.cluster, view.host, view.facts):
+            return view.warning("docker-network", warning.text, warning.fix)
         return view.ok("docker-network", "hides no address that the host needs")
 
     clashes = "; ".join(f"{network} contains {list_some(names, 'addresses')}" for network, names in hidden.items())
@@ -63,6 +65,18 @@ def check_docker_network(view: HostView) -> Problem:
         f"Docker's network {clashes}, which the host cannot reach while Docker runs",
         f"{suggest_bridge_setting(view.cluster, view.host, view.facts)}{_advise_restart(view)}; "
         "or remove that network if it is not the default bridge",
+    )
+
+
+def find_forwarding_warning(cluster: Cluster, host: Host, facts: Facts) -> Problem | None:
+    """Warn of a sysctl file that switches forwarding off on an agent. Docker switches it on only when it starts."""
+    file = facts.docker_engine.no_forwarding_file
+    if not (file and host.has(Role.AGENT) and "docker" in cluster.agent(host).containerizers):
+        return None
+    text = f"{file} switches IP forwarding off, which cuts off all containers if it is applied while Docker runs"
+    fix = "set net.ipv4.ip_forward to 1 in that file, or in the tool that writes it"
+    return Problem(
+        "container-port", (host.name,), text, fix, title="a file forbids forwarding", severity=Severity.WARNING
     )
 
 

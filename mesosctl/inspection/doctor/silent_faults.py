@@ -8,6 +8,7 @@ from dataclasses import replace
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
+from mesosctl.inspection.check.addresses import find_forwarding_warning
 from mesosctl.inspection.doctor import failing_requests
 from mesosctl.inspection.probes import host_faults
 from mesosctl.inspection.probes.host_faults import (
@@ -77,7 +78,7 @@ def find_stale_filters(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Pro
 
 
 def find_warnings(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
-    """Return warnings about the site's services at task ports, and about stale rules in firewalld or ufw.
+    """Return warnings about the site's services at task ports, its sysctl files, and stale rules in firewalld or ufw.
 
     Those rules are no cause, because a rule of the site may admit the host anyway.
     """
@@ -92,7 +93,8 @@ def find_warnings(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]
 
     title = "another service uses a task port"
     shared = [replace(warning, title=title) for warning in site_services.find_warnings(cluster, facts)]
-    return [*_merge_and_advise(stale), *shared]
+    forwarding = (find_forwarding_warning(cluster, cluster.host(name), facts[name]) for name in facts)
+    return [*_merge_and_advise(stale), *shared, *merge_problems(filter(None, forwarding))]
 
 
 def _collect_installed_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> frozenset[str]:

@@ -15,9 +15,11 @@ itself, in `Impact.interrupted`.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -33,10 +35,11 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
+from mesosctl.tasks.ingress import name_certificates
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import offered, task_user
-from mesosctl.tasks.mesos.flags import agent_flags
+from mesosctl.tasks.mesos.flags import agent_flags, limit_flags
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress
@@ -86,12 +89,15 @@ class Withdrawal:
     fix: str
     concerns: Callable[[Dependent], bool]
     """The function that returns whether a dependent uses what is withdrawn."""
+    describe: Callable[[Dependent], str] = lambda dependent: dependent.name
     is_announced: bool = False
     """True if the withdrawal is the purpose of the operation, so that it needs no `--accept`."""
     is_certain: bool = True
     """False if the facts alone cannot show whether anything is taken away, because that depends on the apps'
     definitions.
     """
+    excuses_apps: bool = True
+    """False if the affected apps must still work after the operation."""
 
 
 class Loss(NamedTuple):
@@ -101,7 +107,7 @@ class Loss(NamedTuple):
     dependents: Sequence[Dependent]
 
     def __str__(self) -> str:
-        names = [dependent.name for dependent in self.dependents]
+        names = list(map(self.withdrawal.describe, self.dependents))
         more = f" and {len(names) - _MAX_LISTED_DEPENDENTS} more" if len(names) > _MAX_LISTED_DEPENDENTS else ""
         return f"{self.withdrawal.what}: {', '.join(names[:_MAX_LISTED_DEPENDENTS])}{more}"
 
@@ -145,7 +151,7 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
     selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     withdrawals = [
         *_find_announced_withdrawals(impact.desired_cluster or context.cluster, impact),
-        *_find_leaving_agents_withdrawal(context.cluster, impact),
+        *_find_leaving_agents_withdrawal(context, impact),
         *_find_ca_withdrawal(context.cluster, impact),
     ]
 
@@ -156,6 +162,7 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
             withdrawals += [
                 *_find_secrets_withdrawal(cluster, selected_facts),
                 *_find_account_withdrawal(cluster, selected_facts),
+                *_find_limits_withdrawal(cluster, selected_facts),
                 *_find_former_agents_withdrawal(context, cluster),
             ]
             withdrawals += _find_relabelled_agents_withdrawal(context, cluster)
@@ -259,10 +266,39 @@ def _writes_to_host_as_default_user(definition: Json) -> bool:
     )
 
 
-def _find_leaving_agents_withdrawal(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+def _find_limits_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    """Yield a warning for each of Marathon's limits that changes, about the definitions that will newly exceed it."""
+    present = next((facts.mesos.marathon for facts in host_facts if facts.mesos.marathon), None)
+    if not present:
+        return
+    old, new = (
+        {name: int(value) for name, value in re.findall(r"(\w+)=(\d+)", flags.get("limits", ""))}
+        for flags in (present.flags, {**limit_flags(cluster.marathon.limits), **cluster.marathon.flags})
+    )
+
+    for name in sorted({name for name, _ in old.items() ^ new.items()}):
+        yield Withdrawal(
+            id="lost-apps",
+            what=f"Marathon's limit `{name}` will be too low for these apps or jobs, so they could neither grow nor "
+            "be created again",
+            fix="raise it in marathon.limits",
+            concerns=partial(_will_exceed_limit, name, old, new),
+            is_announced=True,
+            excuses_apps=False,
+        )
+
+
+def _will_exceed_limit(name: str, old: Mapping[str, int], new: Mapping[str, int], dependent: Dependent) -> bool:
+    uses = dependent.uses()
+    return uses.exceeds_limit(name, new) and not uses.exceeds_limit(name, old)
+
+
+def _find_leaving_agents_withdrawal(context: ClusterReader, impact: Impact) -> Iterator[Withdrawal]:
     """Yield a withdrawal if the purpose of the operation is to remove agents from the cluster."""
-    if leaving := [host for host in cluster.with_role(Role.AGENT) if host.name in impact.leaving]:
-        yield replace(_make_agents_withdrawal(impact.desired_cluster or cluster, leaving), is_announced=True)
+    if leaving := [host for host in context.cluster.with_role(Role.AGENT) if host.name in impact.leaving]:
+        yield replace(
+            _make_agents_withdrawal(context, impact.desired_cluster or context.cluster, leaving), is_announced=True
+        )
 
 
 def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
@@ -271,47 +307,67 @@ def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> 
     if former := [
         host for host in hosts_with_facts if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)
     ]:
-        yield _make_agents_withdrawal(cluster, former)
+        yield _make_agents_withdrawal(context, cluster, former)
 
 
 def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     """Yield a withdrawal if agents get another host name, other attributes or another fault domain.
 
     A dependent is affected if its placement constraints match such an agent now, but will not match the agent
-    afterwards.
+    afterwards. That is a refusal if no agent will match, and otherwise a warning.
     """
-    changed: dict[str, tuple[Json, Json]] = {}
+    changed: dict[str, tuple[Mapping[str, str], Mapping[str, str]]] = {}
     for host in context.limit.hosts:
         present = context.facts[host.name].mesos.agent if host.name in context.facts else None
         if present and present.started and host.has(Role.AGENT):
-            before = _describe_for_constraints(present.flags)
-            after = _describe_for_constraints(agent_flags(cluster, host))
-            if before != after:
+            before, after = present.flags, agent_flags(cluster, host)
+            if _describe_for_constraints(before) != _describe_for_constraints(after):
                 changed[host.name] = before, after
     if not changed:
         return
 
-    # These imports are local, because most operations do not need the API clients.
-    from mesosctl.clients.master import parse_agent
-    from mesosctl.clients.placement import satisfies_constraints
+    selected = {host.name for host in context.limit.hosts}
 
-    agents = [(parse_agent(before), parse_agent(after)) for before, after in changed.values()]
+    def will_match(dependent: Dependent, host: Host) -> bool:
+        if host.name not in context.facts:
+            return True  # the agent keeps settings that are unknown here
+        present = context.facts[host.name].mesos.agent
+        flags = present.flags if present and host.name not in selected else agent_flags(cluster, host)
+        return _matches_agent(dependent, flags)
+
+    def keeps_an_agent(dependent: Dependent) -> bool:
+        return any(will_match(dependent, host) for host in cluster.with_role(Role.AGENT))
 
     def loses_an_agent(dependent: Dependent) -> bool:
         return any(
-            satisfies_constraints(dependent.definition, old) and not satisfies_constraints(dependent.definition, new)
-            for old, new in agents
+            _matches_agent(dependent, old) and not _matches_agent(dependent, new) for old, new in changed.values()
         )
+
+    yield Withdrawal(
+        id=LOST_HOST,
+        what="no agent will match the constraints of these apps or jobs any more, so they could not start again",
+        fix="keep the agents' names, attributes and zones, or first let the constraints allow both values",
+        concerns=lambda dependent: loses_an_agent(dependent) and not keeps_an_agent(dependent),
+    )
 
     where = f"{'one or more of ' if len(changed) > 1 else ''}{host_list(list(changed), 60)}"
     yield Withdrawal(
         id=LOST_HOST,
         what=f"running instances will stay, but {where} will no longer match the constraints of these apps or jobs",
         fix="change these constraints too",
-        concerns=loses_an_agent,
+        concerns=lambda dependent: loses_an_agent(dependent) and keeps_an_agent(dependent),
         is_announced=True,
         is_certain=False,
     )
+
+
+def _matches_agent(dependent: Dependent, flags: Mapping[str, str]) -> bool:
+    """Whether the dependent's constraints allow an agent with these flags."""
+    # These imports are local, because most operations do not need the API clients.
+    from mesosctl.clients.master import parse_agent
+    from mesosctl.clients.placement import satisfies_constraints
+
+    return satisfies_constraints(dependent.definition, parse_agent(_describe_for_constraints(flags)))
 
 
 def _describe_for_constraints(flags: Mapping[str, str]) -> Json:
@@ -327,23 +383,25 @@ def _describe_for_constraints(flags: Mapping[str, str]) -> Json:
     return {"hostname": flags.get("hostname", ""), "attributes": attributes, "domain": domain}
 
 
-def _make_agents_withdrawal(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
+def _make_agents_withdrawal(context: ClusterReader, cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
     """Return the withdrawal of the agents on `hosts`.
 
-    A dependent is affected if its hostname constraints allow one of these agents, but no agent that stays.
+    A dependent is affected if its constraints allow one of these agents, but no agent that stays.
     """
     names = [host.name for host in hosts]
-    gone = [agent_hostname(cluster, host) for host in hosts]
-    staying = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
+    # The inventory may have dropped an agent's attributes together with its role.
+    installed = {name: facts.mesos.agent.flags for name, facts in context.facts.items() if facts.mesos.agent}
+    gone = [{"hostname": agent_hostname(cluster, host), **installed.get(host.name, {})} for host in hosts]
+    staying = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
 
     def is_pinned(dependent: Dependent) -> bool:
         # This import is local, because most operations do not need the API clients.
-        from mesosctl.clients.placement import allowed_hostnames, constraints_on_hostname
+        from mesosctl.clients.requirements import read_constraints
 
-        definition = dependent.definition
-        if not any(constraints_on_hostname(definition)):
-            return False
-        return bool(allowed_hostnames(definition, gone)) and not allowed_hostnames(definition, staying)
+        matches = partial(_matches_agent, dependent)
+        return (
+            bool(read_constraints(dependent.definition)) and any(map(matches, gone)) and not any(map(matches, staying))
+        )
 
     return Withdrawal(
         id=LOST_HOST,
@@ -364,7 +422,7 @@ def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
     """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs an ingress now.
 
     All URLs are lost if no host keeps the ingress role. Otherwise, a URL is lost only if its app's group is not in
-    `ingress.groups`, or its port is not in `ingress.service_ports`.
+    `ingress.groups`, its port is not in `ingress.service_ports`, or its host name loses its certificate.
     """
     if not any(INGRESS.service in facts.enabled for facts in host_facts):
         return
@@ -378,6 +436,26 @@ def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
         what="the ingress will no longer have the group or the service port of these apps",
         fix="keep it in ingress.groups or ingress.service_ports, or change these definitions first",
         concerns=lambda dependent: bool(dependent.urls) and dependent.uses().would_lose_url(settings, dependent.urls),
+        is_certain=False,
+    )
+
+    served = {pem for facts in host_facts for pem in facts.tls.ingress_certificates}
+
+    def list_uncertified_names(dependent: Dependent) -> list[str]:
+        names = {url.host_name for url in dependent.urls if url.host_name}
+        return sorted(
+            name
+            for name in names
+            if not name_certificates.may_be_certified(cluster, name)
+            and any(not name_certificates.find_flaw(pem, name) for pem in served)
+        )
+
+    yield Withdrawal(
+        id=LOST_URLS,
+        what="HTTPS clients will reject these apps, because their host names will lose their certificates",
+        fix="keep the names in ingress.domains, ingress.certificates or ingress.acme, or change these apps first",
+        concerns=lambda dependent: bool(list_uncertified_names(dependent)),
+        describe=lambda dependent: f"{dependent.name} ({', '.join(list_uncertified_names(dependent))})",
         is_certain=False,
     )
 

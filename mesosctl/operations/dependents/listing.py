@@ -30,6 +30,8 @@ from mesosctl.transport import TransportError
 
 Json = dict[str, Any]
 
+PROBE_APP, PROBE_LABEL = "/mesosctl-probe", "MESOSCTL_PROBE"
+"""The id of the test app, and the label without which an app of that id is somebody else's."""
 _APPS = "/v2/apps?embed=apps.tasks&embed=apps.deployments&embed=apps.diagnosis&embed=apps.lastTaskFailure"
 _PODS = "/v2/pods/::status"
 _JOBS = "/v1/jobs"
@@ -43,6 +45,8 @@ class Listing:
     apps: Sequence[Json] = ()
     pods: Sequence[Json] = ()
     jobs: Sequence[Json] = ()
+    has_probe_app: bool = False
+    """Whether an interrupted run has left its test app behind. That app is not among the `apps`."""
 
 
 class WorkingApp(msgspec.Struct, frozen=True, kw_only=True):
@@ -57,6 +61,10 @@ class WorkingApp(msgspec.Struct, frozen=True, kw_only=True):
     unserved_urls: frozenset[str]
     has_crashed: bool = False
     """Whether a task had failed shortly before the operation. Further crashes then cause only a warning."""
+
+
+def is_probe_app(app: Json) -> bool:
+    return app["id"] == PROBE_APP and PROBE_LABEL in (app.get("labels") or {})
 
 
 def was_marathon_ever_started(context: ClusterReader) -> bool:
@@ -163,4 +171,9 @@ def _parse_listing(answer: PrintedValues) -> Listing | None:
         return None
     # The jobs may be missing, because the Marathon of older mesosctl releases does not support them.
     jobs = unpack_ok_response(answer.first("jobs"))
-    return Listing(apps=apps["apps"], pods=pods, jobs=jobs if isinstance(jobs, list) else ())
+    return Listing(
+        apps=[app for app in apps["apps"] if not is_probe_app(app)],
+        has_probe_app=any(map(is_probe_app, apps["apps"])),
+        pods=pods,
+        jobs=jobs if isinstance(jobs, list) else (),
+    )

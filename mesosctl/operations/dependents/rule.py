@@ -66,7 +66,9 @@ class Dependents:
         losses = before.find_losses(withdrawals, self._listing)
         unannounced = (loss.to_refusal() for loss in losses if not loss.withdrawal.is_announced)
         refuse(unannounced, self.context.accepted)
-        self._ids_with_losses = {dependent.id for loss in losses for dependent in loss.dependents}
+        self._ids_with_losses = {
+            dependent.id for loss in losses if loss.withdrawal.excuses_apps for dependent in loss.dependents
+        }
         self.losses = list(map(str, losses))
 
     def check_docker_restarts(self, dry_run: Report) -> None:
@@ -100,9 +102,14 @@ class Dependents:
         may_have_apps = is_silent or (self._listing and self._listing.apps)
         return self._watch_restart if may_have_apps else None
 
+    @property
+    def listed(self) -> Listing:
+        """Marathon's apps before the first change. It is empty if Marathon did not answer."""
+        return self._listing or Listing()
+
     def select_working(self) -> dict[str, WorkingApp]:
         """Return the apps and pods that must work after the operation, by id."""
-        earlier = self._listing or Listing()
+        earlier = self.listed
         if not (self.impact.checks_apps_afterwards and (earlier.apps or earlier.pods or self.inherited)):
             return {}
 

@@ -9,16 +9,21 @@ the service, so that the operator gets to decide.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+import sys
+from collections.abc import Collection, Iterable, Mapping
 
 from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.operations.dependents.listing import Json
+from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model import App, ModelError, RunSpec, parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
+from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, compute_exposure, has_labels
 from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 from mesosctl.shared.marathon_model.json_reader import read
 from mesosctl.shared.marathon_model.names import uses_names
+from mesosctl.shared.marathon_model.validation_limits import find_excess
+from mesosctl.tasks.ingress.name_certificates import covers
 from mesosctl.tasks.sections.ingress import Ingress
 
 
@@ -45,12 +50,12 @@ class Uses:
         """
         if self._spec is None:
             return True
-        for route in self._list_routes():
-            for name in route.hosts:
-                _, _, parent_domain = name.partition(".")
-                if name in domains or f"*.{parent_domain}" in domains:
-                    return True
-        return False
+        return any(covers(domains, name) for route in self._list_routes() for name in route.hosts)
+
+    def exceeds_limit(self, name: str, limits: Mapping[str, int]) -> bool:
+        """Whether Marathon would refuse the definition as a new one, because of the limit `name`."""
+        only_this = {limit.name: sys.maxsize for limit in MARATHON_LIMITS if limit.name != name}
+        return bool(self._spec and find_excess(self._spec, ServerLimits(tuple({**limits, **only_this}.items()))))
 
     def would_lose_url(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
         """Whether an ingress with these settings would stop serving one of the URLs in `served`.

@@ -10,8 +10,9 @@ before the change. A *fault* is an ability of the baseline that is missing now. 
     observer.py       queries each host with the settings that it has at the time
     services.py       derives abilities from the hosts' answers to the script of `mesosctl status`
     launches.py       waits for offers, and starts a test task like that of `mesosctl doctor`
+    user_checks.py    compares what a user gets: `urls.py` requests URLs, and `probe_app.py` deploys an app
     baseline.py       keeps the baseline on the servers until a check has passed
     messages.py       describes the faults and the change
 
-Apps and their URLs are checked by `operations/dependents`.
+The existing apps are checked by `operations/dependents`.
 """

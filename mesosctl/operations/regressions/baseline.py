@@ -54,6 +54,22 @@ Faults = dict[Ability, str]
 """For each missing ability, a phrase that says what is wrong. It follows the service's name in a message."""
 
 
+class UrlRequest(msgspec.Struct, frozen=True, kw_only=True):
+    """A client's request to one ingress host, either for a host name or at a service port."""
+
+    app: str
+    version: str
+    ingress: str
+    scheme: str
+    name: str
+    service_port: int
+    path: str
+
+    def __str__(self) -> str:
+        url = f"{self.scheme}://{self.name}{self.path}" if self.name else f"port {self.service_port}"
+        return f"{url} of {self.app} on {self.ingress}"
+
+
 class Baseline(msgspec.Struct, kw_only=True):
     """What worked before a change, and how far the change has come. It has no secrets, and no setting's value."""
 
@@ -66,6 +82,10 @@ class Baseline(msgspec.Struct, kw_only=True):
     """Whether the last check found a fault. If not, the change is merely unchecked. Release 0.10 does not store it."""
     abilities: set[Ability] = set()
     apps: dict[str, WorkingApp] = {}
+    urls: set[UrlRequest] = set()
+    """The requests that the ingress let through."""
+    app_agent: str = ""
+    """The agent on which Marathon started the test app, or "" if it did not."""
     launches: dict[str, bool] = {}
     """For the few agents that got a test task before the change, whether it started."""
     unchecked_agents: dict[str, list[str]] = {}

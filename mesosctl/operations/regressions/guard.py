@@ -33,6 +33,7 @@ from mesosctl.operations.regressions.baseline import OFFER_KINDS, Ability, Basel
 from mesosctl.operations.regressions.expectations import Expectations
 from mesosctl.operations.regressions.judge import Judge
 from mesosctl.operations.regressions.observer import Observer
+from mesosctl.operations.regressions.user_checks import UserChecks
 from mesosctl.operations.stage_guard import CONFIRM, NOT_CHECKED, RunStopped
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource, Service
@@ -56,6 +57,7 @@ class Guard:
         self._expectations = Expectations(self._observer, self._baseline)
         self._judge = Judge(self._observer, self._baseline, self._expectations)
         self._agents = AgentRestarts(self._judge, self._store, self._lacks_answers)
+        self._user_checks = UserChecks(self._observer, self._baseline, self._expectations)
         self._needs_check = False
         self._has_passed = False
         self._take_baseline(changes)
@@ -65,6 +67,10 @@ class Guard:
         self._store()
         # The earlier change itself may be why there is no answer, and that must not block its revert.
         self._needs_answers = not (self._may_be_repair or (is_further_edit and self._observer.unanswered))
+
+        # If this is interrupted, the stored baseline makes the next run delete the test app.
+        self._user_checks.complete_baseline(changes, dependents.listed)
+        self._store()
 
     def _take_baseline(self, changes: ServiceChanges) -> None:
         context, baseline = self._context, self._baseline
@@ -269,14 +275,20 @@ class Guard:
 
         if not report.failed:
             baseline.apps = self._await_apps(edited_cluster)
+            if error := self._user_checks.confirm():
+                self._store_after_runs(has_failed=True)
+                raise error
         elif not (self._has_inherited or self._observer.unanswered):
             baseline.apps = {}
 
         # If a host was down from the start, the run has reported that already.
         unanswered = {item for item in unconfirmed & due if item.host not in self._context.unreachable}
-        is_incomplete = bool(unanswered or baseline.apps or self._observer.unanswered)
+        is_incomplete = bool(
+            unanswered or baseline.apps or self._observer.unanswered or self._user_checks.is_unfinished
+        )
         if is_incomplete and self._accepts(NOT_CHECKED):
             unconfirmed, baseline.apps, is_incomplete = unconfirmed - unanswered, {}, False
+            baseline.urls, baseline.app_agent = set(), ""
         elif is_incomplete:
             self._context.events.warn(
                 "warning: the change is not fully checked. The next `mesosctl bootstrap` will check the rest, or give "

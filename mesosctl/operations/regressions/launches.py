@@ -91,7 +91,10 @@ def try_launch(
 
 
 def _check_accepted_roles(marathon_flags: Mapping[str, str], agents: Sequence[Agent]) -> str:
-    """Return why Marathon would decline every offer, including the one that the test task gets, or ""."""
+    """Return why Marathon would decline every offer, including the one that the test task gets, or "".
+
+    The test app would show this too, but it is left out if Marathon has no apps, or keeps its settings.
+    """
     accepted = marathon_flags.get("default_accepted_resource_roles") or "*"
     available = {"*"}.union(*(agent.roles for agent in agents))
     if available.isdisjoint(role.strip() for role in accepted.split(",")):

@@ -94,7 +94,7 @@ class Observer:
         unasked = {host.name: skipped - {Role.MASTER} if host.name == leader else skipped for host in hosts}
 
         def build_script(host: Host) -> str:
-            cluster = self._choose_settings(host)
+            cluster = self.choose_settings(host)
             probes = (each.probe for each in list_components(host) if each.role not in unasked[host.name])
             questions = ((probe.ask_briefly or probe.ask)(cluster, host) for probe in probes)
             return "".join((build_units_script(cluster, host), *questions))
@@ -171,7 +171,7 @@ class Observer:
     def _get_installed_settings(self, host: Host) -> Cluster:
         return with_installed_access(self.cluster, self.context.facts.get(host.name))
 
-    def _choose_settings(self, host: Host) -> Cluster:
+    def choose_settings(self, host: Host) -> Cluster:
         return self.cluster if host.name in self.configured else self._get_installed_settings(host)
 
     def _find_leader(self) -> tuple[Cluster, Host] | None:
@@ -179,7 +179,7 @@ class Observer:
         if not (name := services.find_leading_master(self.statuses)):
             return None
         host, mesos = self.cluster.host(name), self.cluster.mesos
-        port = int(self._choose_settings(host).mesos.master.flags.get("port", mesos.master.port))
+        port = int(self.choose_settings(host).mesos.master.flags.get("port", mesos.master.port))
         return replace(self.cluster, mesos=replace(mesos, master=replace(mesos.master, port=port))), host
 
     def _find_marathon_flags(self) -> Mapping[str, str]:

@@ -174,6 +174,14 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "container-port",
+        meaning="Another host reaches plain tasks on an agent, but not the port that a container publishes there. As a "
+        "warning, the test was not possible, or a sysctl file would switch forwarding off.",
+        advice="Set `net.ipv4.ip_forward` to 1, and let the firewall's forward chains accept packets for Docker's "
+        "bridge. mesosctl overrides neither.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "docker-restarted",
         meaning="Docker was restarted within the last hour, which stopped the containers on that host. This is only a "
         "warning, unless an app counts as failing because of it.",

@@ -21,10 +21,11 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "lost-urls",
-        meaning="The change removes the ingress (the cluster's load balancer), or a group or service port that [some "
-        "apps](../bootstrap.md#apps-that-depend-on-an-operation) use. Clients could no longer reach those apps.",
-        advice="Keep a host under `ingresses`, and keep the entries in `ingress.groups` and `ingress.service_ports`. "
-        "Or change the listed apps first.",
+        meaning="Clients can no longer reach [some apps](../bootstrap.md#apps-that-depend-on-an-operation) after the "
+        "change. The plan refuses to remove their ingress, group, service port or certificate. Requests after the "
+        "change find other losses, such as a 403.",
+        advice="Keep a host under `ingresses`, and keep the entries under `ingress` that the listed apps need. Or "
+        "change those apps first.",
     ),
     declare(
         IdKind.REFUSAL,

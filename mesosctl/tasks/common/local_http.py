@@ -26,9 +26,9 @@ HAS_EXPIRED = "openssl x509 -noout -checkend 0 | grep -q 'will expire'"
 
 
 def make_request_command(
-    address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = ""
+    address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = "", method: str = "GET"
 ) -> str:
-    """Return a sh command that sends a GET or POST request, and prints the response with its headers.
+    """Return a sh command that sends a request, and prints the response with its headers.
 
     The command writes the request with printf. With `tls`, it pipes the request into openssl, and otherwise it uses
     bash's /dev/tcp. It removes the carriage returns from the response.
@@ -39,7 +39,7 @@ def make_request_command(
     """
     # With a credential, printf inserts `$head` at a `%s` among the headers.
     headers_format, credential_argument = ("%s", ' "$head"') if credential else ("", "")
-    request = f"printf 'GET {path} HTTP/1.0\\r\\n{headers_format}\\r\\n'{credential_argument}"
+    request = f"printf '{method} {path} HTTP/1.0\\r\\n{headers_format}\\r\\n'{credential_argument}"
     if body:
         headers_format += rf"Content-Type: application/json\r\nContent-Length: {len(body.encode())}\r\n"
         request = rf"printf 'POST {path} HTTP/1.0\r\n{headers_format}\r\n%s'{credential_argument} {sh(body)}"
@@ -91,12 +91,17 @@ def unpack_json_object(word: str) -> dict[str, Any]:
 
 def unpack_ok_response(word: str) -> object:
     """Return the JSON in a response from `pack_output`, or None if its status is not 200 or it is cut off."""
+    status, document = unpack_response(word)
+    return document if status == 200 else None
+
+
+def unpack_response(word: str) -> tuple[int, Any]:
+    """Return the status and the JSON of a response from `pack_output`, or (0, None) if either is missing."""
     try:
         headers, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
-        is_ok = headers.split()[1:2] == [b"200"]  # the status is the second word, as in `HTTP/1.0 200 OK`
-        return json.loads(body) if is_ok else None
-    except (OSError, EOFError, ValueError):
-        return None
+        return int(headers.split()[1]), json.loads(body)  # the status is the second word, as in `HTTP/1.0 200 OK`
+    except (OSError, EOFError, ValueError, IndexError):
+        return 0, None
 
 
 def make_basic_auth_command(user_and_password: str) -> str:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from mesosctl.resources.program import read_compact_script
-from mesosctl.templates.filters import sh
 
 
 class ProbeResult(NamedTuple):
@@ -17,15 +16,13 @@ class ProbeResult(NamedTuple):
 
     failure: str = ""
     unchecked: str = ""
+    blocked: str = ""
+    """Why another host cannot reach the port that the container has published."""
+    port_unchecked: str = ""
 
 
 def read_functions() -> str:
     return read_compact_script("tasks/docker/container_probe.sh")
-
-
-def format_script(client: str) -> str:
-    """Return shell code that prints the line for `parse_result`. It would start a stopped engine through its socket."""
-    return f"docker={sh(client)}\n{read_functions()}probe_container"
 
 
 def parse_result(line: str) -> ProbeResult:

@@ -3,21 +3,24 @@
 
 call_docker() { timeout -s KILL 60 "$docker" "$@"; }
 
-# remove_probes: deletes this program's container and image, and those of a program that was killed.
+# remove_probes TAG: deletes the container and the image with this tag, and those of a program that was killed.
 remove_probes() {
 	for _tag in $(call_docker images --filter label=mesosctl.probe --format '{{.Tag}}' mesosctl-probe); do
-		[ "$_tag" = $$ ] || [ ! -d "/proc/$_tag" ] || continue
+		[ "$_tag" = "$1" ] || [ ! -d "/proc/$_tag" ] || continue
 		call_docker rm --force "mesosctl-probe-$_tag"
 		call_docker rmi "mesosctl-probe:$_tag"
 	done
 } >/dev/null 2>&1
 
-# run_probe: makes an image of the host's shell, and runs it. Docker never pulls an image that is named by its id.
+# run_probe TAG COMMAND [OPTION…]: makes an image of the host's shell, and runs it. The tag is the pid of the process
+# that will remove both. Docker never pulls an image that is named by its id.
 run_probe() {
+	_tag=$1 _inside=$2
+	shift 2
 	# shellcheck disable=SC2046 # a word for each library
 	_image=$(tar -chf - /bin/sh $(ldd /bin/sh 2>/dev/null | grep -o '/[^ ]*') 2>/dev/null |
-		call_docker import --change "LABEL mesosctl.probe=$$" - "mesosctl-probe:$$") || return
-	call_docker run --name "mesosctl-probe-$$" "${_image##*:}" /bin/sh -c :
+		call_docker import --change "LABEL mesosctl.probe=$_tag" - "mesosctl-probe:$_tag") || return
+	call_docker run --name "mesosctl-probe-$_tag" "$@" "${_image##*:}" /bin/sh -c "$_inside"
 }
 
 # probe_container: prints `started`, `failed REASON` or `unchecked REASON`.
@@ -28,9 +31,9 @@ probe_container() (
 
 	# An interruption must not skip the removal.
 	trap '' HUP INT TERM PIPE
-	_said=$(run_probe 2>&1 </dev/null)
+	_said=$(run_probe $$ : 2>&1 </dev/null)
 	_status=$?
-	remove_probes
+	remove_probes $$
 
 	_said=$(printf '%s\n' "$_said" | grep -vE -e '^$|--help|^(time=|WARNING|Killed)' | paste -s -d ' ' -)
 	case $_status:$_said in

@@ -120,8 +120,8 @@ def _get_advertised_endpoint(cluster: Cluster, host: Host) -> str:
     return endpoint(build_marathon_flags(cluster, host)["hostname"], cluster.marathon.client_port)
 
 
-def build_get_command(cluster: Cluster, host: Host, path: str) -> str:
-    """Return a shell command that sends a GET request to the host's Marathon, and prints the response."""
+def build_get_command(cluster: Cluster, host: Host, path: str, *, method: str = "GET", body: str = "") -> str:
+    """Return a shell command that sends a request, by default GET, to the host's Marathon, and prints the response."""
     flags = cluster.marathon.flags
     tls = cluster.marathon.https_only
     # The password is read from this file on the host, so that it appears on no command line.
@@ -132,4 +132,6 @@ def build_get_command(cluster: Cluster, host: Host, path: str) -> str:
         path,
         tls=tls,
         credential=f". {file}; {_SET_AUTH_HEADER}" if "http_credentials" in flags else "",
+        method=method,
+        body=body,
     )

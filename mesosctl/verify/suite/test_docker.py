@@ -8,14 +8,16 @@ the tested host (testinfra).
 from __future__ import annotations
 
 import configparser
+from collections.abc import Callable, Mapping
 
 import pytest
 from testinfra.host import Host
 
+from mesosctl.inspection.probes import published_ports
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.resources.program import STATE_DIR
-from mesosctl.tasks.docker import container_probe
+from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import assert_running, assert_starts_at_boot
 
@@ -46,18 +48,27 @@ def test_engine_answers(host: Host) -> None:
 
 
 @check(Role.AGENT, when=has_docker_engine)
-def test_container_starts(host: Host, node: Node, cluster: Cluster) -> None:
-    """The engine starts a container"""
+def test_container_starts(host: Host, node: Node, cluster: Cluster, on: Callable[[Node], Host]) -> None:
+    """The engine starts a container, whose published port another host reaches"""
     if "docker" not in cluster.agent(node).containerizers:
         pytest.skip("the agent runs no Docker containers")
     # A request would start a stopped engine, which the previous check reports.
     if host.run("grep -qs ^dockerd /proc/[0-9]*/comm").rc:
         pytest.skip("Docker is not running")
 
-    result = container_probe.parse_result(host.run("sh -c %s", container_probe.format_script("docker")).stdout)
+    def run_scripts(scripts: Mapping[str, str]) -> dict[str, str]:
+        try:
+            return {name: on(cluster.host(name)).run("sh -c %s", script).stdout for name, script in scripts.items()}
+        except TransportError:
+            return {}  # that host's own checks report it
+
+    result = published_ports.probe_containers(cluster, {node.name: "docker"}, cluster.hosts, run_scripts)[node.name]
     if result.unchecked:
         pytest.skip(f"not checked, because {result.unchecked}")
+    if result.port_unchecked:
+        pytest.skip(f"the container started, but its port was not checked, because {result.port_unchecked}")
     assert not result.failure, result.failure
+    assert not result.blocked, result.blocked
 
 
 @check(Role.AGENT, when=lambda cluster: has_docker_engine(cluster) and bool(cluster.docker.mirrors))

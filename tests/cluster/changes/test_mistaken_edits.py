@@ -15,13 +15,15 @@ from tests.helpers.waiting import eventually
 pytestmark = pytest.mark.slow
 
 ROLES = {"h1": "zookeeper master marathon ingress", "h2": "agent", "h3": "agent"}
+INGRESS = {"domains": ["*.edits.test"]}
 APP = """\
 id: /back
 cmd: exec python3 -m http.server $PORT0
 cpus: 0.01
 mem: 64
 instances: 2
-constraints: [[hostname, UNIQUE]]
+constraints: [[hostname, UNIQUE], [rack, UNLIKE, R1]]
+labels: {HAPROXY_GROUP: internal, HAPROXY_0_VHOST: back.edits.test}
 portDefinitions: [{port: 0, labels: {VIP_0: "/back:80"}}]
 """
 
@@ -30,6 +32,7 @@ portDefinitions: [{port: 0, labels: {VIP_0: "/back:80"}}]
 def cluster(make_lab, tmp_path_factory):
     folder = tmp_path_factory.mktemp("edits")
     cluster = initialized(make_lab("edits", 3, ImageKind.BAKED), ROLES, folder / "inventory.yaml")
+    cluster.edit(lambda document: document.update(ingress=INGRESS))
     cluster.mesosctl("bootstrap", "--yes")
     cluster.mesosctl("start-cluster")
     (folder / "app.yaml").write_text(APP)
@@ -98,6 +101,86 @@ def test_offers_must_be_of_use_to_the_same_apps_as_before(cluster):
 def test_new_ports_are_checked_at_both_ends_and_not_blamed(cluster):
     with edited(cluster, marathon={"port": 8090}, mesos={"master": {"port": 5055}}):
         assert "note:" not in cluster.mesosctl("bootstrap", "--yes").stderr
+
+
+def test_an_ingress_that_turns_its_clients_away_fails_every_run(cluster):
+    with edited(cluster, ingress=INGRESS | {"internal_networks": ["100.64.0.0/10"]}):
+        for _ in range(2):
+            errors = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED).stderr
+            for scheme in ("http", "https"):
+                assert f"{scheme}://back.edits.test/ of /back on h1: the ingress answers 403" in errors
+
+
+def test_urls_may_move_to_other_ports_and_get_a_new_certificate(cluster):
+    with edited(cluster, ingress={"domains": ["back.edits.test"], "http_port": 81, "https_port": 444}):
+        assert "not checked" not in cluster.mesosctl("bootstrap", "--yes").stderr
+
+
+@pytest.mark.parametrize(
+    ("sections", "message"),
+    [
+        ({"ingress": {"domains": ["*.shop.test"]}}, "/back (back.edits.test) [lost-urls]"),
+        ({"mesos": {"agent": {"attributes": {"rack": "R1"}}}}, "/back [lost-host]"),
+    ],
+)
+def test_a_predictable_loss_is_refused(cluster, sections, message):
+    with edited(cluster, **sections):
+        assert message in cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
+
+
+def test_a_new_app_must_get_its_port(cluster):
+    with edited(cluster, marathon={"flags": {"env_vars_prefix": "MARATHON_"}}):
+        assert "it gets no variable PORT0" in cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED).stderr
+        assert "mesosctl-probe" not in cluster.mesosctl("app", "list").stdout
+
+
+def test_a_low_limit_names_the_apps_above_it(cluster):
+    with edited(cluster, marathon={"limits": {"definition_size": 256}}):
+        errors = cluster.mesosctl("bootstrap", "--yes").stderr
+        assert "nor be created again: /back" in errors
+        assert "not checked whether a new app starts" in errors
+
+
+def test_the_plan_warns_of_a_proxy_between_the_hosts(cluster):
+    cluster.sh("h1", "systemd-run --unit fake-proxy python3 -m http.server --directory /media 3128")
+    proxy = {"http": "http://h1:3128/", "no_proxy": {"nodes": False}, "tools": {"packages": False}}
+    with edited(cluster, proxy=proxy):
+        assert "no_proxy.nodes is false" in cluster.mesosctl("plan", expect=ExitCode.CHANGES_PENDING).stderr
+    cluster.sh("h1", "systemctl stop fake-proxy")
+
+
+def test_a_deleted_line_about_the_operator_key_is_said_to_stay_in_force(cluster):
+    with edited(cluster, ssh_keys={"operator_key": False}):
+        cluster.mesosctl("bootstrap", "--yes", "--limit", "h1")  # the limit keeps the key on the hosts
+        cluster.edit(lambda document: document.pop("ssh_keys"))
+        assert "set it to true" in cluster.mesosctl("bootstrap", "--yes", "--limit", "h1").stderr
+        cluster.edit(lambda document: document.update(ssh_keys={"operator_key": True}))
+        cluster.mesosctl("bootstrap", "--yes")
+
+
+@pytest.mark.parametrize(
+    ("harm", "repair", "cause"),
+    [
+        ("sysctl -w net.ipv4.ip_forward=0", "sysctl -w net.ipv4.ip_forward=1", "forwarding is switched off"),
+        ("iptables -I DOCKER-USER -j DROP", "iptables -D DOCKER-USER -j DROP", "chain DOCKER-USER"),
+    ],
+)
+def test_unreachable_containers_fail_doctor_and_verify(cluster, harm, repair, cause):
+    cluster.sh("h2", harm)
+    try:
+        for command in (["doctor"], ["verify", "--limit", "h2"]):
+            assert cause in " ".join(cluster.mesosctl(*command, expect=ExitCode.FAILED).stdout.split())
+    finally:
+        cluster.sh("h2", repair)
+    assert not cluster.sh("h2", "docker images --quiet mesosctl-probe")
+
+
+def test_a_file_that_would_switch_forwarding_off_is_only_a_warning(cluster):
+    cluster.sh("h2", "echo 'net.ipv4.ip_forward = 0' >/etc/sysctl.d/60-cis.conf")
+    for command in ("doctor", "check"):
+        assert "/etc/sysctl.d/60-cis.conf" in cluster.mesosctl(command).stdout
+    cluster.sh("h2", "echo 'net.ipv4.ip_forward=1' >/etc/sysctl.d/70-docker.conf")
+    assert "container-port" not in str(cluster.report("doctor"))
 
 
 def test_a_host_outside_the_limit_that_has_just_vanished_is_not_blamed_on_the_edit(cluster):

@@ -23,6 +23,7 @@ from mesosctl.resources.types import File, Service
 from mesosctl.tasks.components import list_components
 from mesosctl.transport import TransportError
 from tests.helpers.toolkit import fake_hosts
+from tests.helpers.toolkit.fake_user_answers import FakeUserAnswers
 from tests.helpers.toolkit.fake_workload import FakeWorkload, answer
 from tests.unit.cli import command_line
 
@@ -55,6 +56,7 @@ class FakeServices(FakeWorkload):
         self.restarts, self.launches, self.queried = [], [], []
         self.on_restart = lambda host, service: None
         self.tasks = {}
+        self.user = FakeUserAnswers(self, monkeypatch)
         self.registered_addresses = {"a1": "192.0.2.4", "a2": "192.0.2.5"}
         self._starts = Counter()
         for name in AGENTS:
@@ -181,6 +183,8 @@ class FakeServices(FakeWorkload):
         elif "show_units" in script:
             for line in self._describe_status(host):
                 values.add_line(f"N {line}")
+        for line in self.user.answer_script(script):
+            values.add_line(f"N {line}")
         return values
 
     def _describe_status(self, host):

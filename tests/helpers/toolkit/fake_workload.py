@@ -73,8 +73,8 @@ DUMP = {
 JOBS = ({"id": "dump", "run": DUMP},)
 
 
-def answer(document):
-    return base64.b64encode(gzip.compress(f"HTTP/1.0 200 OK\n\n{json.dumps(document)}".encode())).decode()
+def answer(document, status=200):
+    return base64.b64encode(gzip.compress(f"HTTP/1.0 {status} OK\n\n{json.dumps(document)}".encode())).decode()
 
 
 class FakeWorkload:

@@ -29,7 +29,8 @@ def test_the_probe_tells_a_fault_from_a_policy_and_cleans_up(tmp_path, error, fa
     (tmp_path / "docker").chmod(0o755)
     (tmp_path / "error").write_text(error)
 
-    line = subprocess.check_output(["sh", "-c", container_probe.format_script("./docker")], cwd=tmp_path, text=True)
+    script = f"docker=./docker\n{container_probe.read_functions()}probe_container"
+    line = subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True)
     result = container_probe.parse_result(line)
     assert (bool(result.failure), bool(result.unchecked), error in line) == (fails, is_unchecked, True)
     assert "bin/sh" in (tmp_path / "files").read_text().split()

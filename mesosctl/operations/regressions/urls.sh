@@ -1,0 +1,41 @@
+# shellcheck shell=sh disable=SC2016,SC2154
+# Requests URLs from this host's ingress; see urls.py. The head sets address, url_host (the address as in a URL), folder
+# (the ingress's settings) and configuration (HAProxy's file).
+
+# The ingress notices new files within a second, and then reloads HAProxy if they make a difference.
+is_reloading() {
+	{
+		find "$folder" -type f -newer "$configuration" -newermt '8 seconds ago'
+		find "$configuration" -newermt '2 seconds ago'
+	} 2>/dev/null | grep -q .
+}
+for _ in $(seq 40); do
+	is_reloading || break
+	sleep 0.25
+done
+
+# exchange SCHEME PORT NAME PATH: prints `CONNECTED` and what the server sends, or an error.
+exchange() {
+	printf 'GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: mesosctl\r\nConnection: close\r\n\r\n' "$4" "$3" | case $1 in
+	https) SSL_CERT_FILE=/dev/null timeout 10 openssl s_client -ign_eof -nocommands -servername "$3" -connect "$url_host:$2" ;;
+	http) timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/$1" && echo CONNECTED && cat >&3 && cat <&3' "$address" "$2" ;;
+	tcp) timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/$1" && echo CONNECTED && { read -rt 1 -n 1 <&3; [ $? != 1 ] || echo CLOSED; }' "$address" "$2" ;;
+	esac
+}
+
+# request NUMBER SCHEME PORT NAME PATH: tells the lines that urls.py needs, and nothing of an app's response. Port 0
+# stands for the port that the ingress now has for the scheme.
+request() {
+	_port=$3
+	[ "$3" != 0 ] || _port=$(sed -n "s/^  \"$2_port\": \([0-9]*\).*/\1/p" "$folder/settings.json")
+	LC_ALL=C exchange "$2" "$_port" "$4" "$5" 2>&1 | head -c 65536 | LC_ALL=C awk -v key="$n url$1" '
+		function tell(text) { print key, text; fflush() }
+		!status && /^HTTP\/1\.[01] / { status = $2 }
+		status == 403 && /^Request forbidden by administrative rules/ { tell("forbidden") }
+		status == 404 && /^No app has this host name/ { tell("unknown") }
+		status { next }
+		/^CONNECTED/ { tell("connected") }
+		/^CLOSED/ { tell("closed") }
+		/Connection refused/ { tell("refused") }
+		/^-----BEGIN CERTIFICATE/, /^-----END CERTIFICATE/ { tell($0) }'
+}

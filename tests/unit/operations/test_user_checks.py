@@ -1,0 +1,122 @@
+"""An edit fails if clients lose a URL or a new app no longer starts, and the plan predicts what it can."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.facts.mesos import ServiceConfiguration
+from mesosctl.inventory.load import load_inventory
+from mesosctl.operations.dependents.listing import PROBE_APP, PROBE_LABEL
+from mesosctl.operations.regressions import urls
+from mesosctl.tasks.ingress.name_certificates import find_flaw
+from mesosctl.tasks.mesos.flags import agent_flags
+from tests.helpers.toolkit.fake_services import AGENTS, FakeServices
+from tests.helpers.toolkit.fake_user_answers import make_certificate
+from tests.helpers.toolkit.fake_workload import VERSION, app, url
+
+
+@pytest.fixture
+def cluster(cli, monkeypatch):
+    cluster = FakeServices(monkeypatch)
+    cluster.user.url_requests = cluster.user.deployments = 0
+    return cluster
+
+
+def edit_ingress(cluster, url_lines):
+    cluster.set("ingress.internal_networks", ["100.64.0.0/10"])
+    cluster.user.trigger, cluster.user.url_lines = "100.64.0.0/10", url_lines
+
+
+def edit_marathon(cluster, **app_state):
+    cluster.set("marathon.flags.env_vars_prefix", "MY_")
+    cluster.user.trigger, cluster.user.app_state = "env_vars_prefix", app_state
+
+
+def test_an_unanswered_url_is_asked_again_and_its_loss_can_be_accepted(cluster):
+    edit_ingress(cluster, [])
+    assert "not fully checked" in cluster.bootstrap()
+    cluster.user.url_lines = ["connected", "forbidden"]
+    assert "https://shop.apps.example/ of /web on m1: the ingress answers 403" in cluster.bootstrap(expect=1)
+    cluster.bootstrap("--accept", "lost-urls")
+    assert (cluster.baselines, cluster.user.deployments) == ({}, 0)
+
+    cluster.set("ingress.timeout", 40)
+    cluster.bootstrap()  # what did not work before fails no run
+
+
+def test_a_name_that_waits_for_acme_is_not_checked(cluster):
+    edit_ingress(cluster, ["connected", *make_certificate("fallback").splitlines()])
+    assert "the certificate is not for this name" in cluster.bootstrap(expect=1)
+    cluster.set("ingress.acme", {"accept_terms": True})
+    assert "not checked: it waits for a certificate from ACME" in cluster.bootstrap()
+
+
+def test_an_app_that_somebody_destroys_has_lost_no_url(cluster):
+    edit_ingress(cluster, ["connected", "unknown"])
+    cluster.on_question = lambda _: cluster.user.url_requests and cluster.apps.pop("/web", None)
+    cluster.bootstrap()
+    assert not cluster.baselines
+
+
+def test_a_new_app_that_fails_twice_fails_the_run_until_the_revert(cluster):
+    edit_marathon(cluster, lastTaskFailure={"version": VERSION, "message": "Command exited with status 78"})
+    assert "lost-launch: a new app does not start: it gets no variable PORT0" in cluster.bootstrap(expect=1)
+    assert (cluster.user.deployments, cluster.user.url_requests, PROBE_APP in cluster.apps) == (3, 0, False)
+    cluster.revert()
+    cluster.bootstrap()
+    assert not cluster.baselines
+
+
+@pytest.mark.parametrize(
+    ("refusal", "full", "code"), [("", (), 1), ("", AGENTS, 0), ("the limit 'apps' is 4", (), 0), ("invalid", (), 1)]
+)
+def test_lack_of_room_for_the_app_is_no_loss(cluster, refusal, full, code):
+    edit_marathon(cluster, tasks=[])
+    cluster.user.refusal, cluster.on_restart = refusal, lambda *_: cluster.full.update(full)
+    assert ("not checked whether a new app starts" in cluster.bootstrap(expect=code)) == (code == 0)
+
+
+@pytest.mark.parametrize("labels", [{PROBE_LABEL: "true"}, {}])
+def test_only_our_own_leftover_is_deleted_and_it_is_never_the_first_app(cluster, labels):
+    cluster.apps = {PROBE_APP: app(PROBE_APP, labels=labels)}
+    edit_marathon(cluster)
+    cluster.bootstrap()
+    assert (PROBE_APP in cluster.apps, cluster.user.deployments) == (not labels, 0)
+
+
+def test_the_plan_predicts_lost_certificates_lost_agents_and_exceeded_limits(cluster):
+    declared = load_inventory(Path("inventory.yaml"))
+    for name in AGENTS:
+        host, flags = cluster.hosts[name], agent_flags(declared, declared.host(name)) | {"attributes": "rack:r1"}
+        agent = ServiceConfiguration(runtime="bundled", started=True, flags=flags)
+        host.facts = replace(host.facts, mesos=replace(host.facts.mesos, agent=agent))
+    ingress, served = cluster.hosts["m1"], (make_certificate("*.apps.example"),)
+    ingress.facts = replace(ingress.facts, tls=replace(ingress.facts.tls, ingress_certificates=served))
+    cluster.apps["/plain"] |= {"constraints": [["rack", "IS", "r1"]], "cmd": "x" * 5000}
+
+    cluster.set("ingress.domains", ["*.shop.example"])
+    refusals = cluster.bootstrap(command=["plan"], expect=4)
+    assert "/web (shop.apps.example) [lost-urls]" in refusals
+    assert "/plain [lost-host]" in refusals
+
+    cluster.revert()
+    cluster.set("mesos.agent.attributes.rack", "r1")
+    cluster.set("marathon.limits.definition_size", 4096)
+    assert "nor be created again: /plain\n" in cluster.bootstrap(command=["plan"], expect=2)
+
+
+def test_the_sample_has_the_only_internal_app_among_many(cli):
+    Path("inventory.yaml").write_text("name: c\nmasters: [192.0.2.1]\nagents: [192.0.2.1]\ningresses: [192.0.2.1]\n")
+    apps = [app(f"/a{number}", urls=[url(f"http://a{number}.test/", f"a{number}.test")]) for number in range(100)]
+    apps[-1]["labels"] = {"HAPROXY_GROUP": "internal"}
+    sample = urls.choose_sample(load_inventory(Path("inventory.yaml")), apps)
+    assert (len(sample), sum(request.app == "/a99" for request in sample)) == (urls.SAMPLE_SIZE, 2)
+
+
+def test_a_certificate_needs_the_name_the_dates_and_only_our_own_signature():
+    good, other = make_certificate("*.a.test"), make_certificate("*.a.test", days=-1)
+    assert find_flaw(good, "x.a.test") == find_flaw(good, "x.a.test", other + good) == ""
+    assert "not for this name" in find_flaw(good, "y.x.a.test")
+    assert "valid only from" in find_flaw(other, "x.a.test")
+    assert "has not signed" in find_flaw(good, "x.a.test", other)
