@@ -22,6 +22,7 @@ SCENARIOS = {
     "no-task-starts": ("bootstrap -y", [MISTAKES["no task starts"]], 1),
     "tasks-are-killed": ("bootstrap -y", [MISTAKES["tasks are killed"]], 1),
     "no-offers": ("bootstrap -y", [MISTAKES["a2 is not offered"]], 1),
+    "user-checks": ("bootstrap -y", [("ingress.timeout", 45), ("marathon.limits.instances", 500)], 0),
     "proxy": ("proxy set -y", [("proxy.http", "http://192.0.2.9:3128")], 0),
     "good-upgrade": ("upgrade -y", GOOD_EDITS, 0),
     "bad-upgrade": ("upgrade -y", [MISTAKES["no task starts"], *GOOD_EDITS], 1),
