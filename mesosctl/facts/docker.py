@@ -183,7 +183,7 @@ def read(answer: PrintedValues) -> DockerFacts:
     value at its first space.
     """
     package, _, package_version = answer.first("docker_package").partition(" ")
-    # A daemon whose containers cannot be listed counts as not responding. The padding then leaves the values empty.
+    # A daemon whose containers or units cannot be listed counts as not responding, so its values are left empty.
     state = "" if answer.first("docker_client_failed") else answer.first("docker_info")
     live_restore, swarm, version = [*state.split(), "", "", ""][:3]
     settings = answer.all("docker_settings")

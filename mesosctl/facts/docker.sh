@@ -167,7 +167,8 @@ docker_engine() {
 	[ -z "$docker_declared" ] || note docker_report "$(timeout 20 "$_client" info --format '{{json .}}' 2>/dev/null)"
 	if [ -n "$docker_has_dependents" ] || [ "$_service ${_said##* }" != "docker 0" ]; then
 		# shellcheck disable=SC2046 # a word for each unit
-		list_dependents "$_service" $(list_attached_units "$_service") | sed "s/^/$n docker_unit /"
+		_names=$(list_dependents "$_service" $(list_attached_units "$_service")) || note docker_client_failed 1
+		for _name in $_names; do note docker_unit "$_name"; done
 	fi
 	if [ -z "$_is_ours" ]; then
 		[ -z "$_is_started" ] || docker_list_names --all

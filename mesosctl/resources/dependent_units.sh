@@ -19,7 +19,7 @@ list_attached_units() {
 }
 
 # list_dependents NAME [UNIT…]: the UNITs, and the running or starting units that systemd would stop with a service or
-# with them, directly or through other units.
+# with them, directly or through other units. Fails if systemd does not answer.
 list_dependents() {
 	[ -d /run/systemd/system ] || return 0
 	_seen=$1.service _own_socket=$1.socket
@@ -27,14 +27,15 @@ list_dependents() {
 	[ $# = 0 ] || printf '%s\n' "$@"
 	_seen="$_seen $*" _next=$_seen
 	while [ -n "$_next" ]; do
-		_found=$(systemctl show -p RequiredBy -p RequisiteOf -p BoundBy -p ConsistsOf -p PropagatesStopTo -- $_next 2>/dev/null)
+		_found=$(systemctl show -p RequiredBy -p RequisiteOf -p BoundBy -p ConsistsOf -p PropagatesStopTo -- $_next 2>/dev/null) || return
 		_next=
 		# systemctl quotes a name that contains a backslash.
 		for _dependent in $(printf '%s\n' "$_found" | sed 's/^[^=]*=//; s/"//g; s/\\\\/\\/g'); do
 			case " $_seen " in *" $_dependent "*) continue ;; esac
 			_seen="$_seen $_dependent" _next="$_next $_dependent"
 			[ "$_dependent" != "$_own_socket" ] || continue
-			case $(show_property "$_dependent" ActiveState) in activ* | reloading) printf '%s\n' "$_dependent" ;; esac
+			_activity=$(show_property "$_dependent" ActiveState) || return
+			case $_activity in activ* | reloading) printf '%s\n' "$_dependent" ;; esac
 		done
 	done
 }

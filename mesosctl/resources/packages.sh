@@ -210,11 +210,16 @@ is_package_default() {
 }
 
 # find_site_unit MANAGER PACKAGE: sets site_unit to a unit of the package that was enabled neither by mesosctl nor by the
-# package itself. Fails if there is none.
+# package itself. Fails only if there is surely none.
 find_site_unit() {
 	if [ "$1" = apt ]; then _lister='dpkg-query -L'; else _lister='rpm -ql'; fi
+	if ! _contents=$($_lister "$2" 2>/dev/null); then
+		site_unit="its files cannot be listed to see whether a unit"
+		[ -z "$(missing "$1" "$2")" ]
+		return
+	fi
 	# A template such as a@.service becomes a pattern for its instances.
-	for _unit in $($_lister "$2" 2>/dev/null | sed -n 's/@\./@*./; s|.*/systemd/system/\([^/]*\)$|\1|p'); do
+	for _unit in $(printf '%s\n' "$_contents" | sed -n 's/@\./@*./; s|.*/systemd/system/\([^/]*\)$|\1|p'); do
 		! recorded "enabled ${_unit%.service}" || continue
 		for _link in /etc/systemd/system/*.wants/$_unit /etc/systemd/system/*.requires/$_unit; do
 			site_unit=${_link##*/}

@@ -7,10 +7,16 @@
 
 # restart_foreign MANAGER NAME: restarts a service after recording its dependents. `resume_dependents` must follow.
 restart_foreign() {
-	_attached=$(list_attached_units "$2" | grep -vxF -e "$(list_dependents "$2")")
+	if ! {
+		_stopping=$(list_dependents "$2") && _attached=$(list_attached_units "$2" | grep -vxF -e "$_stopping" || :) &&
+			_stopping=$(list_dependents "$2" $_attached)
+	}; then
+		echo "systemctl does not tell which units would stop with $2"
+		return 1
+	fi
 	_entries=$({
 		list_recorded_dependents "$2"
-		list_dependents "$2" $_attached
+		[ -z "$_stopping" ] || printf '%s\n' "$_stopping"
 	} | awk '!seen[$1]++' | describe_dependents)
 	if [ -n "$_entries" ]; then
 		printf '%s\n' "$$ $(date +%s)" "$_entries" | replace_content "$S/$2-units" || return

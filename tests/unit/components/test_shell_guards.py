@@ -66,6 +66,8 @@ GUARDS = [
     Guard("", "refuse_mounts bin", "readlink"),
     Guard("", PACKAGE, "apt-get"),
     Guard("", PACKAGE, "apt-mark"),
+    Guard("", PACKAGE, "dpkg-query -L"),
+    Guard("", "list_attached_units() { :; }; restart_foreign systemd docker", "systemctl"),
 ]
 
 
