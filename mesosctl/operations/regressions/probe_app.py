@@ -24,7 +24,7 @@ from mesosctl.tasks.marathon.service import build_get_command
 
 PLACEMENT_SECONDS = 20.0
 START_SECONDS = 60.0
-POLL_SECONDS = 0.25
+POLL_SECONDS = 0.1
 _PATH = f"/v2/apps{PROBE_APP}"
 _NO_PORT_STATUS = 78
 _NO_ROOM = re.compile(r"the limit '|max_apps|service port", re.IGNORECASE)

@@ -79,7 +79,7 @@ def send_requests(observer: Observer, requests: Collection[UrlRequest]) -> dict[
             "address": host.address,
             "url_host": url_host,
             "folder": service.FOLDER,
-            "configuration": f"{service.RUN_DIR}/haproxy.cfg",
+            "run_dir": service.RUN_DIR,
         }
         calls = (
             f"request {number} {sh(url.scheme)} {url.service_port} {sh(url.name or url_host)} {sh(url.path)} &\n"

@@ -1,17 +1,13 @@
 # shellcheck shell=sh disable=SC2016,SC2154
 # Requests URLs from this host's ingress; see urls.py. The head sets address, url_host (the address as in a URL), folder
-# (the ingress's settings) and configuration (HAProxy's file).
+# (the ingress's settings) and run_dir.
 
-# The ingress notices new files within a second, and then reloads HAProxy if they make a difference.
-is_reloading() {
-	{
-		find "$folder" -type f -newer "$configuration" -newermt '8 seconds ago'
-		find "$configuration" -newermt '2 seconds ago'
-	} 2>/dev/null | grep -q .
-}
-for _ in $(seq 40); do
-	is_reloading || break
-	sleep 0.25
+# Wait until the ingress has applied its newest files. Up to 0.10, it only shows that by rewriting HAProxy's file.
+_marker=$run_dir/applied
+[ -e "$_marker" ] || _marker=$run_dir/haproxy.cfg
+for _ in $(seq 200); do
+	find "$folder" -cnewer "$_marker" -newerct '20 seconds ago' 2>/dev/null | grep -q . || break
+	sleep 0.1
 done
 
 # exchange SCHEME PORT NAME PATH: prints `CONNECTED` and what the server sends, or an error.

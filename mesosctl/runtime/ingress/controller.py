@@ -158,7 +158,12 @@ class IngressController:
             log.warning("HAProxy has exited")
             self._state = _ProxyState.UNCERTAIN
         self._changed.clear()
+        # A check of an edit waits until this file is newer than the settings. The kernel's file times lag slightly.
+        began, marker = time.time() - 0.05, Path(self._settings.run_dir, "applied")
         await self._update_once()
+        with contextlib.suppress(OSError), marker.open("a"):
+            os.utime(marker, (began, began))
+
         # Changed files and freed ports cause no event, so poll for them.
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._changed.wait(), 1)
