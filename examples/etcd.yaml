@@ -9,7 +9,7 @@
     args: [etcd]
     networks: [{mode: container/bridge}]
     # Not /health: a VIP only leads to healthy tasks, and etcd is only healthy once it reaches its peers.
-    healthChecks: [{protocol: MESOS_TCP, portIndex: 1, delaySeconds: 5, intervalSeconds: 3}]
+    healthChecks: [{protocol: MESOS_TCP, portIndex: 1, delaySeconds: 5, intervalSeconds: 3, gracePeriodSeconds: 300}]
     labels: {HAPROXY_0_ENABLED: "false", HAPROXY_1_ENABLED: "false"}
   env:
     <<: &settings

@@ -124,8 +124,6 @@ class _Reminder(NamedTuple):
     key: str
     """The reason for the wait, without any numbers."""
     due: float
-    announced_deadline: float = -math.inf
-    """When the command would give up, according to the line that was printed last."""
 
 
 class AppLines:
@@ -156,16 +154,15 @@ class AppLines:
         for id, wait in waits.items():
             # The reason may contain a number of seconds that keeps growing, so compare it without its numbers.
             key = re.sub(r"\d+", "", wait.reason)
+            # After an election, the deadline is known a moment later than the reason.
+            key += " without a deadline" if wait.seconds_left == math.inf else ""
             reminder = self._reminders.get(id)
             if reminder is None or reminder.key != key:
                 reminder = _Reminder(key, due=now + ROUTINE_SECONDS if wait.is_routine else now)
 
-            # The limit can drop sharply, for example once a task has opened its port. Do not let the log promise more
-            # time than is left.
-            deadline = now + (wait.seconds_left or 0.0)
-            if now >= reminder.due or deadline < reminder.announced_deadline - REMINDER_SECONDS:
+            if now >= reminder.due:
                 echo(f"{id}: {wait}", escape=True)
-                reminder = _Reminder(key, due=now + REMINDER_SECONDS, announced_deadline=deadline)
+                reminder = _Reminder(key, due=now + REMINDER_SECONDS)
             reminders[id] = reminder
         self._reminders = reminders
 

@@ -91,6 +91,7 @@ def _describe_consequences(
     # If the user has asked for a restart, there is no need to announce it as a consequence.
     if consequences.restarts and consequences.action != "restart":
         yield f"{plural(consequences.restarts, 'instance')} {will} be restarted{restart_condition}", None
+    yield from ((note, "yellow") for note in consequences.notes)
 
 
 def _build_finding_document(kind: str, finding: Finding) -> dict[str, object]:

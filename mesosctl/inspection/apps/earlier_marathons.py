@@ -27,8 +27,8 @@ from mesosctl.shared.marathon_model.answers.ports import (
 from mesosctl.shared.marathon_model.answers.status import WarningCode
 from mesosctl.support.polling import wait_until
 
-_DEFAULT_INTERVAL, _DEFAULT_DELAY = 60, 15
-"""Marathon's defaults, in seconds, for a health check's `intervalSeconds` and `delaySeconds`."""
+_DEFAULT_INTERVAL, _DEFAULT_DELAY, _DEFAULT_GRACE = 60, 15, 300
+"""Marathon's defaults, in seconds, for a health check's `intervalSeconds`, `delaySeconds` and `gracePeriodSeconds`."""
 _PROBE_SECONDS = 3.0
 """How long to wait until Marathon has tested each port once. This is longer than the timeout of one test."""
 _LISTEN_SECONDS = 60.0
@@ -161,7 +161,7 @@ class SymptomObserver:
                 kind=SymptomKind.HEALTH_CHECK,
                 reason=app.cause if is_diagnosed else default_reason,
                 seconds=self._track_duration("health", *instance.tasks),
-                start_seconds=max((_get_initial_delay(check, instance) for check in checks), default=0),
+                start_seconds=max((_get_start_seconds(check, instance) for check in checks), default=0),
                 interval_seconds=max(
                     (check.get("intervalSeconds") or _DEFAULT_INTERVAL for check in checks), default=0
                 ),
@@ -216,11 +216,12 @@ def _has_instance_in_transition(app: AppState) -> bool:
     )
 
 
-def _get_initial_delay(check: Mapping[str, Any], instance: Instance) -> float:
-    """Return the seconds before a health check first runs.
+def _get_start_seconds(check: Mapping[str, Any], instance: Instance) -> float:
+    """Return how long a health check lets an instance start: the longer of its delay and its grace period.
 
     A check that Marathon runs itself starts immediately. A check that an agent runs waits for `delaySeconds`.
     """
     is_pod_instance = bool(instance.containers)
     is_run_by_marathon = check.get("protocol", "HTTP") in ("HTTP", "HTTPS", "TCP") and not is_pod_instance
-    return 0.0 if is_run_by_marathon else float(check.get("delaySeconds", _DEFAULT_DELAY))
+    delay = 0 if is_run_by_marathon else check.get("delaySeconds", _DEFAULT_DELAY)
+    return float(max(delay, check.get("gracePeriodSeconds", _DEFAULT_GRACE)))

@@ -336,7 +336,8 @@ class DeploymentTracker:
                 if explains_crashes:
                     explained.update(self._emit_crash_output(skipped=explained))
                 self._check_new_ports(snapshot)
-                waits = describe_waits(snapshot, goal, failure_detector.check(snapshot) if failure_detector else {})
+                limits = failure_detector.check(snapshot) if failure_detector else {}
+                waits = describe_waits(snapshot, goal, limits, self.connection.format_command)
                 self.emit(StillWaiting(waits=waits, hints=self._make_hints(waits) if finds_causes else {}))
             succeeded = True
         except KeyboardInterrupt:

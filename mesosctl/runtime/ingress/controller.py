@@ -264,20 +264,20 @@ class IngressController:
 
     async def _reload(self, plan: ProxyPlan) -> None:
         """Load the configuration of `plan`. `_check_configuration` has already written its list of certificates."""
-        await self._refresh_running_slots()
+        await self._refresh_running_slots(is_reloading=True)
         async with self._metrics.count_across_reload():
             await self._haproxy.load(render(self._make_context(plan), plan.backends))
         log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
         for trouble in plan.troubles:
             log.error("%s", trouble)
 
-    async def _refresh_running_slots(self) -> None:
+    async def _refresh_running_slots(self, *, is_reloading: bool = False) -> None:
         """Update the tasks in the configuration that HAProxy is running now.
 
         This is needed just before a reload, and while a new configuration cannot be loaded.
 
-        If an app has changed its access restrictions, stopped tasks are removed from its backend, but new tasks are not
-        added. The running configuration still has the old restrictions, which must not apply to the new tasks.
+        If an app has changed its route, stopped tasks are removed from its backend, but new tasks are not added. The
+        running configuration still has the old names, paths and restrictions, which must not apply to the new tasks.
         """
         if self._applied is None:
             return
@@ -290,8 +290,12 @@ class IngressController:
             route = routes.get(backend.name, backend.route)
             # Without a reload, a backend cannot get more slots than it has.
             slots = assign_slots(route, backend.slots)[: len(backend.slots)]
-            if get_access_settings(route) != get_access_settings(backend.route):
+            has_same_access = get_access_settings(route) == get_access_settings(backend.route)
+            if not (has_same_access and backend.route.claims <= route.claims):
                 slots = tuple(slot if slot in backend.slots else None for slot in slots)
+            # Marathon switches a route together with all its tasks, and keeps the old ones for the old worker.
+            if is_reloading and not any(slots):
+                slots = backend.slots
             new_backends.append(backend._replace(slots=slots))
 
         self._applied = self._applied._replace(backends=new_backends)

@@ -91,13 +91,17 @@ class Prober:
         on_result(probe, result)
 
     async def _probe_http(self, probe: Probe) -> ProbeResult:
-        """Send a GET request without following redirects. The body is read only for a readiness check."""
+        """Send a request without following redirects. The body is read only for a readiness check."""
         path = probe.path if probe.path.startswith("/") else f"/{probe.path}"
         url = URL(f"{probe.protocol.lower()}://{HostPort(probe.host, probe.port)}{path}", encoded=True)
         headers = {hdrs.HOST: probe.host_name} if probe.host_name else None
         tls_name = probe.host_name if url.scheme == "https" else None
+        # The app's author has not chosen the path of a port check, so its request must have no effect.
+        method = hdrs.METH_OPTIONS if probe.purpose is Purpose.PORT else hdrs.METH_GET
 
-        async with self._session.get(url, allow_redirects=False, headers=headers, server_hostname=tls_name) as response:
+        async with self._session.request(
+            method, url, allow_redirects=False, headers=headers, server_hostname=tls_name
+        ) as response:
             body = b""
             if probe.purpose is Purpose.READINESS:
                 body = await response.content.read(MAX_BODY_BYTES)

@@ -8,11 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+from mesosctl.shared.marathon_model.answers.release import PATIENCE
 from mesosctl.shared.marathon_model.answers.verdict import Action, Consequences, GainedAndLost, VolumeChange
 from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.group import RunSpec
-from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, compute_exposure
-from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, vip_labels
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, ports_of, vip_labels
+from mesosctl.shared.marathon_model.succession import find_own_routing, list_routes, match_ports
 from mesosctl.shared.marathon_model.versions import same_config
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_names
 
@@ -53,6 +56,7 @@ def compute_consequences(
     action = classify_change(before, after, is_restarted=is_restarted)
     instances_before = before.instances if before else 0
     instances_after = after.instances if after else 0
+    starts_version = instances_after > 0 and action in ("create", "replace", "restart")
     ingress = services.ingress
     return Consequences(
         id=spec.id,
@@ -68,7 +72,28 @@ def compute_consequences(
         # `defined_sizes` maps each persistent volume's name to its size, so this compares the volumes' names.
         volumes=compare(defined_sizes),
         changed_volumes=tuple(_find_changed_volumes(before, after)) if before and after else (),
+        notes=tuple(_list_notes(before, spec, ingress)) if starts_version else (),
     )
+
+
+def _list_notes(before: RunSpec | None, after: RunSpec, ingress: IngressFacts | None) -> Iterator[str]:
+    """Yield what the user should know before the instances of `after` start."""
+    is_routed = ingress and isinstance(after, App) and has_labels(after) and any(_list_served_routes(after, ingress))
+    if is_routed and not after.has_health_checks:
+        yield "it has no health check, so wrong answers such as 500, or a later hang, go unnoticed"
+    if not (before and before.instances):
+        return
+
+    if before.resident and after.has_health_checks:
+        seconds = compute_start_seconds(after) + PATIENCE
+        yield f"with its volume, a failing check can keep an instance down for about {seconds:g} s before a rollback"
+    if is_routed and isinstance(before, App) and isinstance(after, App) and find_own_routing(before, after):
+        yield "the routes change once the new version works; only added restrictions apply at once"
+
+    old_names = {port.name for port in ports_of(before)}
+    for old, new, heirs in zip(ports_of(before), ports_of(after), match_ports(before, after), strict=False):
+        if old.name and new.name and new.name not in old_names and not heirs:
+            yield f"the port {new.name} replaces {old.name}, and counts as a new port that need not open"
 
 
 def classify_change(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bool = False) -> Action:
@@ -86,8 +111,7 @@ def classify_change(before: RunSpec | None, after: RunSpec | None, *, is_restart
 
 def _list_served_routes(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
     """Return the routes of an app that the ingress would really serve. A pod has no routes."""
-    routes = compute_exposure(spec).routes if isinstance(spec, App) else ()
-    return filter(ingress.serves, routes)
+    return filter(ingress.serves, list_routes(spec))
 
 
 def _list_urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:

@@ -7,24 +7,26 @@ An app asks for any free port by setting the service port to 0. Marathon then pi
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import msgspec
 
 from mesosctl.shared.marathon_model.app import App, PortDefinition, PortMapping
 from mesosctl.shared.marathon_model.errors import ValidationError, Violation
-from mesosctl.shared.marathon_model.group import Group, collect_apps, put_all
+from mesosctl.shared.marathon_model.group import Group, RunSpec, collect_apps, put_all
 from mesosctl.shared.marathon_model.ingress import labelled_ports
 
 PORT_RANGE_END = 2**16
 _replace = msgspec.structs.replace
 
 
-def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
+def assign_service_ports(old: Group, new: Group, low: int, high: int, restorable: Iterable[RunSpec] = ()) -> Group:
     """Return the new tree of groups, with each service port 0 replaced by a free port from `range(low, high)`.
 
     An app that exists in the old tree reuses its old ports before it gets new ones. Raise ValidationError if too few
     ports are free.
+
+    `restorable` has the definitions that a rollback may return to. Giving their ports to other apps would prevent that.
     """
     new_apps, old_apps = collect_apps(new), collect_apps(old)
     unassigned = [
@@ -38,6 +40,11 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
     used.update(port for ports in kept.values() for port in ports)
     # An app's `HAPROXY_` labels can make the load balancer listen on other ports than its service ports.
     used.update(port for app in new_apps.values() for port in labelled_ports(app))
+    for earlier in (*restorable, *old_apps.values()):
+        if isinstance(earlier, App) and earlier.id in new_apps:
+            given_up = _find_reusable_ports(earlier, low, high, used)
+            kept.setdefault(earlier.id, []).extend(given_up)
+            used.update(given_up)
 
     free = (port for port in range(low, high) if port not in used)
     return put_all(new, [_fill_service_ports(app, itertools.chain(kept[app.id], free)) for app in unassigned])

@@ -27,7 +27,7 @@ container:
   docker: {image: "nginx:1.27"}
   portMappings: [{containerPort: 80}]
 env: {TZ: Europe/Berlin}
-healthChecks: [{path: /, intervalSeconds: 10}]
+healthChecks: [{path: /, intervalSeconds: 10, gracePeriodSeconds: 30}]
 ```
 
 The same help is available without this page:

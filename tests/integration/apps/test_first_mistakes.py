@@ -140,7 +140,8 @@ def test_a_hard_coded_port_without_a_health_check(user):
 
 
 def test_a_wrong_health_check_path(user):
-    app = SMALL | {"cmd": f"{SERVE} $PORT0", "healthChecks": [{"path": "/health", "intervalSeconds": 2}]}
+    check = {"path": "/health", "intervalSeconds": 2, "gracePeriodSeconds": 3, "maxConsecutiveFailures": 0}
+    app = SMALL | {"cmd": f"{SERVE} $PORT0", "healthChecks": [check]}
 
     printed = user.apply(app, "--patience", "5", code=ExitCode.FAILED)
     assert "asks for /health" in printed

@@ -14,7 +14,7 @@ CHECKED = {"healthChecks": [{"protocol": "HTTP", "intervalSeconds": 10}]}
 def describe_wait(shown, goal=None, queued=None):
     snapshot = Snapshot({"/web": state(shown, queued)}, seconds_left=600)
     limits = FailureDetector({"/web": shown}, patience=15, clock=Clock()).check(snapshot)
-    return str(describe_waits(snapshot, goal or WaitGoal(), limits).get("/web", ""))
+    return str(describe_waits(snapshot, goal or WaitGoal(), limits, "mesosctl app {}".format).get("/web", ""))
 
 
 @pytest.mark.parametrize(("tasks", "is_waiting"), [([], True), ([task()], False)])
@@ -36,9 +36,9 @@ def test_the_limit_of_a_wait_is_the_time_until_its_symptom_fails_the_release():
 @pytest.mark.parametrize(
     ("shown", "queued", "expected"),
     [
-        (app(task(), **CHECKED), None, "waiting for the health check (waiting at most 25 s more)"),
-        (app(task("TASK_STAGING")), None, "waiting for instances to start (waiting at most 10 min more)"),
-        (app(task(), task(number=2)), None, "waiting for instances to stop (waiting at most 10 min more)"),
+        (app(task(), **CHECKED), None, "waiting for the health check (waiting at most 5 min 25 s more)"),
+        (app(task("TASK_STAGING")), None, "waiting for instances to start"),
+        (app(task(), task(number=2)), None, "waiting for instances to stop"),
         (app(), waiting(("InsufficientCpus", 2, 2)), "not enough CPUs (2 of 2 offers) (waiting at most 15 s more)"),
         (app(task()), None, "checking that it keeps running for 5 s"),
     ],
@@ -51,18 +51,16 @@ def test_an_app_without_instances_is_not_said_to_keep_running():
     assert describe_wait(app(instances=0), WaitGoal(stable_seconds=5)) == ""
 
 
-def test_a_log_repeats_a_long_wait_and_corrects_a_limit_that_has_dropped(capsys):
+def test_a_log_repeats_a_long_wait(capsys):
     clock = Clock()
     log = AppLines(clock)
     for second in range(45):
-        limit = 600 if second < 40 else 55
-        log.show_waits({"/web": Wait(reason=f"no room for {second} s", seconds_left=limit - second)})
+        log.show_waits({"/web": Wait(reason=f"no room for {second} s", seconds_left=600 - second)})
         clock.sleep(1)
 
     assert capsys.readouterr().out.splitlines() == [
         "/web: no room for 0 s (waiting at most 10 min more)",
         "/web: no room for 30 s (waiting at most 9 min 30 s more)",
-        "/web: no room for 40 s (waiting at most 15 s more)",
     ]
 
 

@@ -137,10 +137,10 @@ class TestPlan:
 
 
 def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Json | None = None) -> float | None:
-    """Shows a judge a scene each second, the last one for five minutes."""
+    """Shows a judge a scene each second, the last one for 400 seconds."""
     clock = Clock()
     judge, start = FailureDetector({"/web": {"healthChecks": [check or {}]}}, 15, clock=clock), clock.now
-    for scene in (*scenes, *[scenes[-1]] * 300):
+    for scene in (*scenes, *[scenes[-1]] * 400):
         try:
             judge.check(Snapshot(build_states([answered(scene)], queued(queue)), begun=BEGUN))
         except ReleaseFailed:
@@ -177,7 +177,7 @@ class TestJudgement:
 
     @pytest.mark.parametrize(
         ("check", "seconds"),
-        [({}, 75), ({"intervalSeconds": 5}, 20), ({"intervalSeconds": 5, "gracePeriodSeconds": 200}, 220)],
+        [({}, 375), ({"intervalSeconds": 5}, 320), ({"intervalSeconds": 5, "gracePeriodSeconds": 200}, 220)],
     )
     def test_a_health_check_gets_the_time_that_its_file_asks_for(self, check: Json, seconds: float) -> None:
         assert seconds_until_failure(app(task(), healthChecks=[{}]), check=check) == seconds

@@ -33,7 +33,7 @@ class Cluster(World):
         table = self.marathon.routes
         revisions = {
             route_key(route.app, route.index): table.make_live_route(owned, route).revision
-            for owned in table.apps.values()
+            for owned in table.served.values()
             for route in owned.exposure.routes
         }
         report = IngressReport(

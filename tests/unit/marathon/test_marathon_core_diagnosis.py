@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.core.diagnosis import OFFER_WAIT_SECONDS
-from mesosctl.runtime.marathon.core.effects import LastFailureChanged, ProbeResult
+from mesosctl.runtime.marathon.core.effects import LastFailureChanged
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address, Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -301,14 +301,13 @@ def test_a_release_is_stuck_once_a_check_has_failed_beyond_the_patience_even_if_
     assert failure(world, patience=60) == failure(world, grace=300) == ""
 
 
-@pytest.mark.parametrize(("grace", "seconds"), [(300, 20), (100, 120)])
-def test_only_a_grace_period_other_than_the_default_extends_the_patience(grace: int, seconds: int) -> None:
+@pytest.mark.parametrize(("grace", "seconds"), [(300, 320), (100, 120)])
+def test_the_grace_period_extends_the_patience(grace: int, seconds: int) -> None:
     world = World()
     world.put(APP | {"healthChecks": [CHECK | {"gracePeriodSeconds": grace}]})
     launch(world)
     world.clock.advance(seconds - 1)
     assert not failure(world)
-    world.marathon.handle_probe_result(world.effects.probes[-1], ProbeResult(connected=True))  # its port is open
     world.clock.advance(1)
     assert failure(world) == f"is not healthy after {seconds} s: no health check has passed on a1"
 

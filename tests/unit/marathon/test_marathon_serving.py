@@ -81,7 +81,7 @@ def test_a_busy_port_on_one_host_fails_a_release_but_not_its_correction() -> Non
     cluster.keep_reporting(1, BUSY)
     assert cluster.failure == "is not served: tcp://h2.example:10001: port 10001 is in use by nginx (pid 7) on h2"
     cluster.put({"id": "/web", "portDefinitions": [{"port": 10002}]})
-    assert (cluster.states, cluster.failure) == (["catching-up", "catching-up"], "")
+    assert (cluster.states, cluster.failure) == (["old-tasks", "old-tasks"], "")
 
 
 def test_a_busy_service_port_leaves_the_host_name_served() -> None:

@@ -43,11 +43,11 @@ class Site(World):
 
 
 @pytest.mark.parametrize("protocol", ["HTTP", "MESOS_HTTP"])
-def test_the_patience_begins_when_the_port_opens(protocol):
+def test_an_open_port_does_not_shorten_the_grace_period(protocol):
     site = Site(healthChecks=[{"protocol": protocol, "path": "/", "intervalSeconds": 5}])
     assert not find_release_failure(site.diagnosis_after(100, REFUSED).symptoms)
-    assert not find_release_failure(site.diagnosis_after(10, BROKEN).symptoms)
-    assert find_release_failure(site.diagnosis_after(15, BROKEN).symptoms)
+    assert not find_release_failure(site.diagnosis_after(200, BROKEN).symptoms)
+    assert find_release_failure(site.diagnosis_after(21, BROKEN).symptoms)
 
 
 def test_a_port_that_never_opens_fails_after_the_grace_period():

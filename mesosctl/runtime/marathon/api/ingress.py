@@ -123,8 +123,8 @@ class IngressRoutes:
             if isinstance(spec, Pod):
                 problems[id] = pod_problems(spec)
                 continue
-            app_routes = table.apps[id]
-            problems[id] = app_routes.problems
+            app_routes = table.served[id]
+            problems[id] = table.apps[id].problems
             for requested in app_routes.exposure.routes:
                 route, revision = table.make_live_route(app_routes, requested)
                 revisions[route_key(id, requested.index)] = revision

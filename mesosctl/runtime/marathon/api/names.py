@@ -35,6 +35,7 @@ from mesosctl.shared.marathon_model.names import (
     NamesAnswer,
     TaskPort,
     VipRoute,
+    collect_name_claims,
     find_lost_names,
     make_dns_label,
     names_of,
@@ -156,6 +157,8 @@ class NameRoutes:
 
         If two apps ask for the same name, one app gets the name. For the other app, the name is "lost".
         """
+        self._claimants: dict[str, set[str]] = {}
+        """The ids of the apps that ask for each name in that root group."""
 
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/names", self.list)]
@@ -232,34 +235,47 @@ class NameRoutes:
         if cached_root is not marathon.root:
             lost_names = find_lost_names(marathon.specs.values())
             self._lost_names_cache = (marathon.root, lost_names)
+            self._claimants = {}
+            for spec in marathon.specs.values():
+                for claim in collect_name_claims(spec):
+                    self._claimants.setdefault(claim.name, set()).add(spec.id)
 
         specs = (spec for spec in marathon.specs.values() if only_id in (None, spec.id))
-        return {spec.id: _build_named_app(marathon, spec, lost_names.get(spec.id, {})) for spec in specs}
+        return {
+            spec.id: _build_named_app(marathon, spec, lost_names.get(spec.id, {}), self._claimants) for spec in specs
+        }
 
 
-def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
+def _build_named_app(
+    marathon: Marathon, spec: RunSpec, lost_to: dict[str, str], claimants: dict[str, set[str]]
+) -> NamedApp:
     """Return the DNS names, tasks and VIPs of one app or pod, with a message for each name that cannot be served.
 
     `lost_to` has the names that this app asks for but does not get. It maps each such name to the id of the app that
     gets the name.
+
+    A VIP that only old instances have is served until they stop, or until another app is among its `claimants`.
     """
     staying_instances = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
     ]
 
-    labels, problems = vip_labels(spec)
-    vips = {
-        (vip.name, vip.port): VipRoute(
-            name=vip.name,
-            port=vip.port,
-            checked=_has_health_check(spec, vip.port_index),
-            instances=spec.instances,
-            upstreams=tuple(_find_upstreams(marathon, staying_instances, vip.name, vip.port)),
-        )
-        for vip in labels
-        if f"{vip.name}.{VIP_DOMAIN}" not in lost_to
-    }
+    versions = {instance.app.version: instance.app for instance in staying_instances} | {spec.version: spec}
+    vips: dict[tuple[str, int], VipRoute] = {}
+    for _, version in sorted(versions.items(), reverse=True):
+        for vip in vip_labels(version)[0]:
+            name = f"{vip.name}.{VIP_DOMAIN}"
+            is_own = name not in lost_to and spec.id in claimants.setdefault(name, {spec.id})
+            if is_own and (vip.name, vip.port) not in vips:
+                vips[vip.name, vip.port] = VipRoute(
+                    name=vip.name,
+                    port=vip.port,
+                    checked=_has_health_check(version, vip.port_index),
+                    instances=spec.instances,
+                    upstreams=tuple(_find_upstreams(marathon, staying_instances, vip.name, vip.port)),
+                )
 
+    _, problems = vip_labels(spec)
     return NamedApp(
         names=tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost_to),
         tasks=tuple(map(_build_named_task, marathon.instances_in_dns(spec.id))),

@@ -16,7 +16,6 @@ from dataclasses import dataclass, field
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.crashes import Crashes
-from mesosctl.runtime.marathon.core.declared_times import compute_start_seconds
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.port_checks import PortChecks, can_probe
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
@@ -35,6 +34,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability, PortState
 from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS, PATIENCE
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.names import describe_port
 
 _DOWN, _READY = Assessment(Availability.DOWN), Assessment(Availability.READY)
@@ -55,6 +55,7 @@ class _Terms:
     is_released: bool
     has_checks: bool
     ports: tuple[int, ...]
+    http_ports: tuple[int, ...]
     passed: Assessment
     """The result for an instance that meets the terms."""
     listening: dict[str, str] = field(default_factory=dict)
@@ -151,6 +152,7 @@ class Assessor:
             is_released=release is not None and release.configuration == configuration,
             has_checks=has_checks(spec),
             ports=self.records.list_required_ports(spec),
+            http_ports=() if is_baseline else self.records.list_answering_ports(spec),
             passed=available if is_baseline or is_current else _READY,
         )
         return terms
@@ -323,6 +325,8 @@ class Assessor:
         wait, is_open = None, True
         for index in terms.ports:
             state = self.ports.query_state(instance, index)
+            if state is PortState.OPEN and index in terms.http_ports:
+                state = self.ports.query_state(instance, index, protocol="HTTP")
             if state is PortState.OPEN or (state is PortState.UNKNOWN and not can_probe(instance, index)):
                 continue
             if state is PortState.CLOSED:

@@ -11,13 +11,15 @@ made.
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 from mesosctl.runtime import docker_down
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.conditions import is_host_stopping
+from mesosctl.runtime.marathon.core.health_checks import HealthChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories, list_task_places
 from mesosctl.runtime.marathon.core.instances import Instances
-from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Instance, InstanceTask
+from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Instance, InstanceTask, TaskPlace
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 
@@ -43,16 +45,30 @@ _Reason = TaskStatus.Reason
 _NOT_LAUNCHED = frozenset({_Reason.REASON_CONTAINER_LAUNCH_FAILED, _Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT})
 
 
+class FailedStart(NamedTuple):
+    """Since when the tasks of an instance have been killed without ever passing their health checks, and why."""
+
+    since: float
+    error: str
+    task: TaskPlace
+    next_incarnation: int
+    configuration: str
+
+
 class Crashes:
     """Keeps the latest series of crashes of each instance, and adds each crash to the app's history."""
 
-    def __init__(self, clock: Clock, instances: Instances, history: Histories, *, apache_mesos: bool) -> None:
+    def __init__(
+        self, clock: Clock, instances: Instances, history: Histories, health: HealthChecks, *, apache_mesos: bool
+    ) -> None:
         self._apache_mesos = apache_mesos
         self._clock = clock
         self._instances = instances
         self._history = history
         self._series: dict[str, CrashSeries] = {}
         """The latest series of each instance, by instance id."""
+        self._health = health
+        self._failed_starts: dict[str, FailedStart] = {}
 
     def resume(self, instance: Instance) -> None:
         """Take over the crash series of an instance that was loaded from the store."""
@@ -62,6 +78,19 @@ class Crashes:
     def get_series(self, instance: Instance) -> CrashSeries | None:
         """Return the instance's latest series of crashes, whether or not the instance has recovered since."""
         return self._series.get(instance.id)
+
+    def find_failed_start(self, instance: Instance) -> FailedStart | None:
+        """Return the failed start that the instance's task repeats, or None if there is none or the task has passed."""
+        failed = self._failed_starts.get(instance.id)
+        if failed is None or self._health.has_been_healthy(instance):
+            return None
+        is_repeated = instance.incarnation <= failed.next_incarnation
+        return failed if is_repeated and failed.configuration == config_version(instance.app) else None
+
+    def find_health_error(self, instance: Instance) -> str:
+        """Return why the instance is not healthy. A task that had its whole grace period shows that best."""
+        failed = self.find_failed_start(instance)
+        return (failed and failed.error) or self._health.last_error(instance)
 
     def on_tasks_ended(self, instance: Instance) -> None:
         """Record a crash, if there was one, for an instance whose tasks have ended although they should run.
@@ -115,6 +144,16 @@ class Crashes:
             is_new_cause=previous is not None and (previous.kind, previous.exit_status) != (kind, exit_status),
         )
 
+        if kind is CrashKind.UNHEALTHY and not self._health.has_been_healthy(instance):
+            earlier = self.find_failed_start(instance)
+            self._failed_starts[instance.id] = FailedStart(
+                since=earlier.since if earlier else self._clock.now() - self._health.measure_run_time(instance),
+                error=self._health.last_error(instance),
+                task=series.task,
+                next_incarnation=instance.incarnation + 1,
+                configuration=configuration,
+            )
+
         event = EventKind.UNHEALTHY if kind is CrashKind.UNHEALTHY else EventKind.CRASHED
         description = _describe_last_crash(series)
         if self._apache_mesos and _has_lost_docker(instance.app, task, exit_status):
@@ -124,6 +163,7 @@ class Crashes:
 
     def forget(self, instance: Instance) -> None:
         self._series.pop(instance.id, None)
+        self._failed_starts.pop(instance.id, None)
 
     def find_ongoing_series(self, instance: Instance, app: RunSpec, healthy: bool | None) -> CrashSeries | None:
         """Return the instance's series of crashes, or None if the instance has recovered or has had no crashes.

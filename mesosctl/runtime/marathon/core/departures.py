@@ -25,8 +25,9 @@ from mesosctl.shared.marathon_model.answers.balancers import (
     LeavingTask,
     StopNotice,
 )
-from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, compute_exposure, has_labels
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
 from mesosctl.shared.marathon_model.names import ports_of, vip_labels
+from mesosctl.shared.marathon_model.succession import list_routes
 
 NOTICE_SECONDS = 2.0
 """The fixed delay that takes the place of a confirmation."""
@@ -205,7 +206,7 @@ class Departures:
         expects_names = is_taking_over and _has_vips(app)
 
         kinds = []
-        if (expects_ingress or self.balancers[BalancerKind.INGRESS].are_present) and _list_routes(app):
+        if (expects_ingress or self.balancers[BalancerKind.INGRESS].are_present) and list_routes(app):
             kinds.append(BalancerKind.INGRESS)
         if (expects_names or self.balancers[BalancerKind.NAMES].are_present) and ports_of(app):
             kinds.append(BalancerKind.NAMES)
@@ -213,14 +214,14 @@ class Departures:
 
     def _list_kinds_with_clients(self, app: RunSpec) -> Iterator[BalancerKind]:
         """Yield the kinds of balancer that the app depends on. The port that every app gets by default is no reason."""
-        own_routes = filter(self._is_own_route, _list_routes(app))
+        own_routes = filter(self._is_own_route, list_routes(app))
         if isinstance(app, App) and any(is_known_to_listen(app, route) for route in own_routes):
             yield BalancerKind.INGRESS
         if _has_vips(app):
             yield BalancerKind.NAMES
 
     def _can_all_confirm(self, app: RunSpec, kinds: list[BalancerKind]) -> bool:
-        has_foreign_balancer = not all(map(self._is_own_route, _list_routes(app)))
+        has_foreign_balancer = not all(map(self._is_own_route, list_routes(app)))
         return not has_foreign_balancer and all(self.balancers[kind].can_all_confirm for kind in kinds)
 
     def _is_own_route(self, route: IngressRoute) -> bool:
@@ -236,10 +237,6 @@ def _summarize(balancers: Balancers) -> _Progress:
         serial=min((balancer.serial for balancer in awaited), default=math.inf),
         busy={serial for balancer in awaited for serial in balancer.busy},
     )
-
-
-def _list_routes(app: RunSpec) -> Sequence[IngressRoute]:
-    return compute_exposure(app).routes if isinstance(app, App) else ()
 
 
 def _has_vips(app: RunSpec) -> bool:

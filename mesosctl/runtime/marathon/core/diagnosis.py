@@ -9,7 +9,7 @@ those that should run, without the fallbacks and those that await a restore.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -120,6 +120,7 @@ class Diagnoser:
         replaced: ReplacedTasks,
         definition: Callable[[Instance], RunSpec],
         may_serve: Callable[[Instance], bool],
+        lingering: Collection[str],
     ) -> None:
         self._clock = clock
         self._instances = instances
@@ -134,7 +135,8 @@ class Diagnoser:
         self._definition = definition
         self._ready = assessor.is_available
         self._may_serve = may_serve
-        self._symptoms = Symptoms(clock, instances, health, ports, definition, assessor)
+        self._lingering = lingering
+        self._symptoms = Symptoms(clock, instances, health, definition, assessor, lingering)
 
     def diagnose(
         self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()
@@ -283,6 +285,7 @@ class Diagnoser:
         numbers = f"{ready_count} of {app.instances} instances {goal_word}"
         if old:
             numbers = f"{ready_count} of {app.instances} new instances {goal_word}, {serving_count} old still serving"
+        failed_starts = filter(None, map(self._crashes.find_failed_start, active))
         return DeploymentProgress(
             id=turn.deployment.id,
             version=turn.deployment.version,
@@ -294,7 +297,7 @@ class Diagnoser:
             starting=tuple(instance.id if isinstance(app, Pod) else instance.task_id for instance in starting),
             old_healthy=serving_count,
             waits_for=wait.waits_for,
-            health_error=wait.health_error,
+            health_error=wait.health_error or next((start.error for start in failed_starts), ""),
             reason=wait.reason,
             message=f"{numbers}; {wait.reason}",
         )
@@ -317,12 +320,12 @@ class Diagnoser:
         if not_yet_healthy := [
             instance for instance in running if app.has_health_checks and not self._health.healthy(instance)
         ]:
-            error = next(filter(None, map(self._health.last_error, not_yet_healthy)), "")
+            error = next(filter(None, map(self._crashes.find_health_error, not_yet_healthy)), "")
             return _DeploymentWait(WaitsFor.HEALTH_CHECK, _append_error("waiting for the health check", error), error)
         startup_waits = {self._assessor.assess(instance).waits_for for instance in running}
         if WaitsFor.PORT in startup_waits:
             closed_port = self._assessor.describe_closed_port(running)
-            reason = f"waiting for a port to open: {closed_port.reason}" if closed_port else "probing the ports"
+            reason = f"waiting for a port to answer: {closed_port.reason}" if closed_port else "probing the ports"
             return _DeploymentWait(WaitsFor.PORT, reason)
         if WaitsFor.STABLE in startup_waits:
             return _DeploymentWait(WaitsFor.STABLE, "checking that a new instance keeps running")
@@ -338,6 +341,8 @@ class Diagnoser:
         # An instance with volumes cannot be replaced until its reserved resources have grown to fit the new definition.
         if any(self._launcher.resizer.needs_larger_reservation(instance) for instance in instances if instance.task):
             return _DeploymentWait(WaitsFor.LAUNCH, "reserving more resources")
+        if app.id in self._lingering and not pending:
+            return _DeploymentWait(WaitsFor.SHUTDOWN, "waiting for clients to leave the old routes")
         return _DeploymentWait(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _count_instances(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:

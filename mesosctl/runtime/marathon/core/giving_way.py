@@ -69,7 +69,7 @@ class GivingWay:
         app = desired.app
         is_rolling_upgrade = desired.replace
         # A resident app has persistent volumes.
-        if not is_rolling_upgrade or app.resident:
+        if not is_rolling_upgrade or app.resident or desired.keeps_running:
             return None
         waiting = self._instances.next_waiting(app.id)
         if waiting is None or self._health.is_restartable(waiting):

@@ -2,6 +2,7 @@
 
 - A version is good once it works and has replaced the previous good one.
 - To work, a new version must open the ports that the last good one used, unless its definition has dropped them.
+- Without checks, it must also answer HTTP wherever the last good one answered the ingress.
 - A version that has been good needs only the ports that it used itself.
 - So does a version without an open release, once it has passed its checks, or has run alone for its start-up time.
 
@@ -13,7 +14,7 @@ from __future__ import annotations
 import heapq
 import math
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain, filterfalse, product
@@ -26,7 +27,8 @@ from mesosctl.runtime.marathon.core.port_checks import (
     SINGLE_PROBE_SECONDS,
     PortChecks,
     can_probe,
-    list_port_identities,
+    list_http_routes,
+    list_probed_ports,
 )
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
 from mesosctl.runtime.marathon.core.structs import Instance, Release, has_checks
@@ -34,6 +36,7 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import Availability, PortState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _SAMPLE_SIZE = 10
 _MAX_EARLIER_GOOD = 10
@@ -62,6 +65,7 @@ class GoodVersions:
     records: ReleaseRecords
     assessor: Assessor
     ports: PortChecks
+    is_served: Callable[[IngressRoute], bool]
     _promoted_at: dict[str, float] = field(default_factory=dict)
     """When each app got a good version whose ports are still being surveyed."""
 
@@ -130,8 +134,10 @@ class GoodVersions:
             _SAMPLE_SIZE, release.target_instances if release else app.instances
         )
         used, shared = {*known.ports, *known.shared_ports}, set(known.shared_ports)
+        definition, answering = self.records.get_definition(app.id, known), set(known.http_ports)
+        routes = {} if has_checks(app) else list_http_routes(definition)
 
-        for port in list_port_identities(self.records.get_definition(app.id, known)):
+        for port in list_probed_ports(definition):
             by_state = defaultdict(list)
             for instance in filter(partial(can_probe, index=port.index), sample):
                 by_state[self.ports.query_state(instance, port.index, repeats=release is not None)].append(instance)
@@ -145,7 +151,20 @@ class GoodVersions:
                 shared.discard(port.index)
             used.add(port.index)
 
-        known = replace(known, ports=tuple(sorted(used - shared)), shared_ports=tuple(sorted(shared)))
+            if port.index in routes.keys() - answering and self.is_served(routes[port.index]):
+                request = partial(self.ports.query_state, index=port.index, repeats=False, protocol="HTTP")
+                answers = {request(instance): instance for instance in by_state[PortState.OPEN]}
+                if PortState.OPEN in answers:
+                    answering.add(port.index)
+                elif PortState.PENDING in answers:
+                    unanswered.append((answers[PortState.PENDING], port.index))
+
+        known = replace(
+            known,
+            ports=tuple(sorted(used - shared)),
+            shared_ports=tuple(sorted(shared)),
+            http_ports=tuple(sorted(answering)),
+        )
         if release and release.target:
             record = replace(record, release=replace(release, target=known))
         if record.last_good and record.last_good.configuration == known.configuration:
@@ -178,7 +197,7 @@ class GoodVersions:
         for configuration, sample in samples.items():
             if configuration == release.configuration != guess.configuration:
                 continue
-            ports = product(sample, range(len(list_port_identities(sample[0].app))))
+            ports = product(sample, range(len(list_probed_ports(sample[0].app))))
             by_state = {self.ports.query_state(*port): port for port in ports}
             if PortState.OPEN in by_state:
                 if configuration > guess.configuration:

@@ -35,7 +35,6 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
-from mesosctl.runtime.marathon.core.declared_times import compute_recovery_seconds
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -43,6 +42,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Inst
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
+from mesosctl.shared.marathon_model.declared_times import compute_recovery_seconds
 
 _FIRST_PROBE_DELAY_SECONDS = 5.0
 """The delay before the first health check of a running task, unless the check's interval is shorter."""
@@ -212,7 +212,7 @@ class HealthChecks:
 
         # All times count from the task's start. So a new leader probes an older task at once, and does not restart its
         # grace period.
-        age = self._measure_run_time(instance)
+        age = self.measure_run_time(instance)
         started = self._clock.monotonic() - age
         watch = self._watched[instance.task_id] = _Watch(len(instance.app.healthChecks), started)
         for number, check in enumerate(instance.app.healthChecks):
@@ -290,7 +290,7 @@ class HealthChecks:
             # Test whether Marathon can reach the host at all. `count_strike` is later called with the result.
             self._reachability.check(instance, count_strike)
 
-    def _measure_run_time(self, instance: Instance) -> float:
+    def measure_run_time(self, instance: Instance) -> float:
         """Return for how many seconds the instance's task has been running.
 
         The start time comes from the agent, whose clock may be wrong. So the result is capped at the time since

@@ -431,13 +431,13 @@ class InstanceLifecycle:
             return
 
         self._note_outside_cause(instance, condition)
+        self._crashes.on_tasks_ended(instance)
         self._forget(instance)
         now = self._clock.now()
         # A requested kill causes no backoff. An exit with status 0 causes one, because otherwise a short command would
         # be restarted without any pause.
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
             self._launcher.record_failure(instance)
-        self._crashes.on_tasks_ended(instance)
         self._publish(events.instance_changed(_replace(instance, condition=condition)))
 
         next_incarnation = _replace(

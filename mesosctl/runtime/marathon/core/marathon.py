@@ -63,6 +63,7 @@ from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks, is_reco
 from mesosctl.runtime.marathon.core.reservation_fit import existing_sizes
 from mesosctl.runtime.marathon.core.residents import ResidentInstances
 from mesosctl.runtime.marathon.core.rollbacks import Rollbacks
+from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
 from mesosctl.runtime.marathon.core.routes import RouteTable, UpstreamState
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.serving import Serving
@@ -183,7 +184,7 @@ class Marathon:
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.images = ImagePins(options, self.history, self._instances)
         self._launcher.add_image_request = self.images.add_request
-        self.crashes = Crashes(clock, self._instances, self.history, apache_mesos=options.apache_mesos)
+        self.crashes = Crashes(clock, self._instances, self.history, self._health, apache_mesos=options.apache_mesos)
         self.release_records = ReleaseRecords(self.history, self._instances, lambda id: self._assessor.reset_terms(id))
         self._assessor: Assessor = Assessor(
             clock=clock,
@@ -200,7 +201,8 @@ class Marathon:
             get_seconds_connected=lambda: self._seconds_connected,
         )
 
-        self.routes = RouteTable(self)
+        self._switch = RouteSwitch(clock, self.release_records, self._assessor, self._reconcile_now)
+        self.routes = RouteTable(self, self._switch)
         self.departures = Departures(clock, effects, lambda: self.serving.get_ingress_settings())
         self.serving: Serving = Serving(
             clock, self, self.routes, self.departures.balancers[BalancerKind.INGRESS].is_late
@@ -219,6 +221,7 @@ class Marathon:
             self._replaced,
             self._choose_definition,
             self._may_serve,
+            self._switch.lingering,
         )
 
         self._lifecycle: InstanceLifecycle = InstanceLifecycle(
@@ -269,7 +272,7 @@ class Marathon:
             core=self,
             records=self.release_records,
             assessor=self._assessor,
-            good_versions=GoodVersions(clock, self.release_records, self._assessor, self.ports),
+            good_versions=GoodVersions(clock, self.release_records, self._assessor, self.ports, self.serving.serves),
             rollbacks=self.rollbacks,
             reconcile=self._reconcile_now,
             contain_errors=self._launcher.faults.contain_errors,
@@ -299,6 +302,7 @@ class Marathon:
             with self._launcher.faults.contain_errors(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
                 self.residents.resume_hold(instance)
+        self._review_routes(self._apps)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
 
@@ -663,7 +667,8 @@ class Marathon:
         one of the two.
         """
         version = version or next_version(self._clock.now(), self._version)
-        new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
+        restorable = self.release_records.list_definitions()
+        new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max, restorable)
         target = stamp_versions(old, new, version, restart=restart, rolled_back=rolled_back)
 
         violations = validate_group(target, old, self.volume_sizes)
@@ -727,7 +732,14 @@ class Marathon:
         self.images.on_update(deployment.affected, old_specs, self._specs, planned.image_sources)
         history += history_changes.make_start_events(deployment, old_specs, self._specs, planned.rolled_back, now, by)
         self._effects.persist([*changes, *self.history.add(history)], lambda: self._begin_deployment(deployment))
+        self._review_routes(app_ids)
         return deployment
+
+    def _review_routes(self, app_ids: Iterable[str]) -> None:
+        """Choose these apps' routes at once, because the ingress may ask before the reconciler runs."""
+        for app_id in app_ids:
+            with self._launcher.faults.contain_errors(app_id, "choose its routes"):
+                self._switch.review(app_id, self._specs.get(app_id), self.instances(app_id))
 
     def _override_deployments(
         self, planned: PlannedUpdate, app_ids: Collection[str], now: float, by: str | None
@@ -831,6 +843,7 @@ class Marathon:
         """
         instances = self._instances.list_by_app(app_id)
         awaits_probes = self._releases.prepare(app_id, instances)
+        self._switch.review(app_id, self._specs.get(app_id), instances)
         desired = self._deployments.desired_state(app_id)
         if (desired and desired.replace) or self.release_records.get(app_id).open_release:
             self._launcher.claims.note_upgrade(app_id, instances, desired.count_before if desired else 0)
@@ -846,7 +859,10 @@ class Marathon:
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._is_waiting_for_resize(desired, instances))
         if awaits_probes:
-            desired = _replace(desired, awaits_probes=True)
+            desired = _replace(desired, keeps_running=True)
+        has_mixed_routes = bool(self.release_records.get(app_id).routed)
+        if has_mixed_routes and self.has_ingress:
+            desired = self._switch.protect_old_instances(desired, instances)
 
         result = reconcile(desired, instances, self._health_view)
         if not (result.kill or result.launch):
@@ -863,6 +879,8 @@ class Marathon:
                 self._lifecycle.suspend(instance)
         self._add_instances(desired, min(launch_count, batch_size))
 
+        if result.kill and has_mixed_routes:
+            self._review_routes([app_id])
         if max(len(result.kill), launch_count) > batch_size:
             self._queue.add(app_id)
         if result.done:

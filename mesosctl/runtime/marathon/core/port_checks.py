@@ -8,11 +8,13 @@ when the port accepts a connection. Watching the port after that is the job of a
 A port that stays closed is reported as a symptom, for which mesosctl may declare a release failed. A port counts as
 closed if it refuses the connection, or if it is mapped into a container and Docker's proxy hangs up. A timeout does not
 count, so a firewall that drops the probes cannot make a release fail. The results are kept only in memory.
+
+A server such as gunicorn keeps its port open while all its workers die. So a port that is open can also be probed with
+an HTTP request. That test has a state of its own, which is OPEN after any answer, and CLOSED without one.
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
@@ -20,16 +22,18 @@ from itertools import islice
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock, Timer
-from mesosctl.runtime.marathon.core.declared_times import compute_start_seconds
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Instance, has_checks
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
-from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState, find_successor_port
+from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
 from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 from mesosctl.shared.marathon_model.names import describe_port, ports_of, vip_labels
+from mesosctl.shared.marathon_model.succession import list_port_identities, list_routes, match_ports
 
 SINGLE_PROBE_SECONDS = 10.0
 """How long the result of a probe that is not repeated stays valid."""
@@ -38,12 +42,18 @@ _WARNING_SECONDS = 600.0
 _MAX_PROBED_INSTANCES = 10
 _MAX_PROBED_PORTS = 20
 _TIMEOUT_SECONDS = 2.0
+_SLOW_ANSWER_SECONDS = 10.0
+"""The timeout of a repeated HTTP request. A version must not fail for being a little slower than its predecessor."""
 _INTEREST_SECONDS = 10.0
 """A port without a VIP is probed for this long after its state was last queried."""
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0
 _CLOSED_PORT_ADVICE = (
     "the app must listen on all addresses, at $PORT0 or its containerPort. If it starts slowly, give it a health "
     "check with enough gracePeriodSeconds; if it no longer needs the port, remove it from the definition"
+)
+_NO_ANSWER_ADVICE = (
+    "the previous version answered there, so look in the log for workers that cannot start. If it starts slowly, give "
+    "it a health check with enough gracePeriodSeconds"
 )
 _STANDBY_ADVICE = "If it can listen only after the old instance has stopped, set minimumHealthCapacity to 0"
 
@@ -82,8 +92,8 @@ class PortChecks:
         self._instances = instances
         self._has_service_discovery = has_service_discovery
         self._passes_checks = passes_checks
-        self._tests: dict[str, dict[tuple[str, int], _PortTest]] = {}
-        """The probe results by app id, and then by task id and index of the port."""
+        self._tests: dict[str, dict[tuple[str, int, str], _PortTest]] = {}
+        """The probe results by app id, and then by task id, index of the port and protocol."""
         self._warnings: dict[str, AppWarning] = {}
         self._warning_timers: dict[str, Timer] = {}
 
@@ -95,9 +105,7 @@ class PortChecks:
         app was removed.
         """
         tests = self._tests.pop(app_id, {})
-        live_tests = {
-            (task_id, index): test for (task_id, index), test in tests.items() if self._instances.find_by_task(task_id)
-        }
+        live_tests = {key: test for key, test in tests.items() if self._instances.find_by_task(key[0])}
         if live_tests:
             self._tests[app_id] = live_tests
 
@@ -108,43 +116,23 @@ class PortChecks:
     def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
         """Return the state of each of the app's ports, and start probing the ports that were not probed yet."""
         vips = self._list_vip_ports(spec)
-        return tuple(self._examine_port(spec, port, has_vip=port.index in vips) for port in list_port_identities(spec))
+        return tuple(self._examine_port(spec, port, has_vip=port.index in vips) for port in list_probed_ports(spec))
 
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
         """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None.
 
         This also starts probing these ports.
         """
-        vip_ports = [list_port_identities(spec)[index] for index in self._list_vip_ports(spec)]
+        vip_ports = [list_probed_ports(spec)[index] for index in self._list_vip_ports(spec)]
         symptoms = [self._examine_port(spec, port, has_vip=True).symptom for port in vip_ports]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > LISTEN_SECONDS), None)
-
-    def measure_time_to_listen(self, instance: Instance) -> float:
-        """Return how long an instance took to open its expected ports, or infinity if such a port is not open yet.
-
-        The expected ports are the ports with a health check. If there are none, they are the ports with a VIP. If there
-        are none of those either, they are the ports that are mapped into the container.
-        """
-        expected = (
-            _list_health_check_ports(instance.app)
-            or self._list_vip_ports(instance.app)
-            or _list_mapped_ports(instance.app)
-        )
-        took = 0.0
-        for index in expected[:_MAX_PROBED_PORTS]:
-            state = self.query_state(instance, index)
-            if state in (PortState.CLOSED, PortState.PENDING):
-                return math.inf
-            if state is PortState.OPEN:
-                took = max(took, self._tests[instance.app_id][instance.task_id, index].task_age_at_last_refusal)
-        return took
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a probe, and schedule another probe unless the port is open.
 
         `probe.number` is the index of the port in the app's definition.
         """
-        test = self._tests.get(probe.app_id, {}).get((probe.task_id, probe.number))
+        test = self._tests.get(probe.app_id, {}).get((probe.task_id, probe.number, probe.protocol))
         instance = self._instances.find_by_task(probe.task_id)
         if test is None or instance is None:
             return
@@ -153,7 +141,11 @@ class PortChecks:
             test.next_probe.cancel()
 
         # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
-        if result.refused or (result.hung_up and probe.number in _list_mapped_ports(instance.app)):
+        is_closed = result.refused or (result.hung_up and probe.number in _list_mapped_ports(instance.app))
+        if probe.protocol == "HTTP":
+            is_closed, probe = result.status is None, replace(probe, timeout=_SLOW_ANSWER_SECONDS)
+
+        if is_closed:
             test.state, test.task_age_at_last_refusal = PortState.CLOSED, self._seconds_running(instance)
         elif result.connected:
             test.state = PortState.OPEN
@@ -179,7 +171,7 @@ class PortChecks:
             self._effects.probe(probe)
         else:
             # Drop the state, so that the next query does not get an outdated answer.
-            self._tests.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
+            self._tests.get(probe.app_id, {}).pop((probe.task_id, probe.number, probe.protocol), None)
 
     def _examine_port(self, spec: RunSpec, port: AppPort, *, has_vip: bool) -> AppPort:
         """Return the state of one of the app's ports. It is CLOSED only if each examined instance refuses a probe."""
@@ -206,13 +198,13 @@ class PortChecks:
         )
         return list(islice(running, _MAX_PROBED_INSTANCES))
 
-    def query_state(self, instance: Instance, index: int, *, repeats: bool = True) -> PortState:
+    def query_state(self, instance: Instance, index: int, *, repeats: bool = True, protocol: str = "TCP") -> PortState:
         """Return what is known about one port of a task. The first query sends a probe and returns PENDING.
 
         Without `repeats`, a port that is not open gets only a single probe.
         """
         tests, now = self._tests.setdefault(instance.app_id, {}), self._clock.monotonic()
-        test = tests.get((instance.task_id, index))
+        test = tests.get((instance.task_id, index, protocol))
         # A slow starter opens its ports about when it passes its checks, so an earlier refusal says nothing any more.
         if test and test.state is PortState.CLOSED and not test.follows_checks and self._passes_checks(instance):
             if test.next_probe:
@@ -229,16 +221,18 @@ class PortChecks:
         if not host_port or not instance.agent:
             return PortState.UNKNOWN
 
-        tests[instance.task_id, index] = _PortTest(now, repeats, follows_checks=self._passes_checks(instance))
+        route = list_http_routes(instance.app).get(index) if protocol == "HTTP" else None
+        tests[instance.task_id, index, protocol] = _PortTest(now, repeats, follows_checks=self._passes_checks(instance))
         probe = Probe(
             purpose=Purpose.PORT,
             task_id=instance.task_id,
             number=index,
-            protocol="TCP",
+            protocol=protocol,
             host=instance.agent.address or instance.agent.host,
             port=host_port,
             timeout=_TIMEOUT_SECONDS,
             app_id=instance.app_id,
+            host_name=route.hosts[0] if route and route.hosts else None,
         )
         self._effects.probe(probe)
         return PortState.PENDING
@@ -265,8 +259,12 @@ class PortChecks:
         return [self._warnings[app_id]] if app_id in self._warnings else []
 
     def describe_unopened_port(self, instance: Instance, index: int) -> Symptom:
-        """Return the symptom of a replacement that refuses connections at a port of the old instances."""
+        """Return the symptom of a replacement that does not answer at a port of the old instances."""
         symptom = self._describe_closed_port(instance, index, has_vip=index in self._list_vip_ports(instance.app))
+        if test := self._tests[instance.app_id].get((instance.task_id, index, "HTTP")):
+            port, seconds = describe_port(instance.app, index), round(test.task_age_at_last_refusal, 1)
+            reason = f"{port} accepts connections on {symptom.host}, but answers no HTTP request"
+            return replace(symptom, kind=SymptomKind.PORT, reason=reason, seconds=seconds, fix=_NO_ANSWER_ADVICE)
         return replace(symptom, kind=SymptomKind.PORT, fix=f"{symptom.fix}. {_STANDBY_ADVICE}")
 
     def _describe_closed_port(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
@@ -276,7 +274,7 @@ class PortChecks:
             kind=SymptomKind.NOT_SERVED,
             reason=f"{port}{', which has a VIP,' if has_vip else ''} refuses connections on {instance.agent.host}",
             # The port may have opened since the last probe, so only a refusal after the deadline fails a release.
-            seconds=round(self._tests[instance.app_id][instance.task_id, index].task_age_at_last_refusal, 1),
+            seconds=round(self._tests[instance.app_id][instance.task_id, index, "TCP"].task_age_at_last_refusal, 1),
             start_seconds=compute_start_seconds(instance.app),
             task_id=instance.id if isinstance(instance.app, Pod) else instance.task_id,
             host=instance.agent.host,
@@ -300,41 +298,30 @@ def can_probe(instance: Instance, index: int) -> bool:
     return bool(instance.agent and _find_tcp_host_port(instance, index))
 
 
-def list_port_identities(spec: RunSpec) -> list[AppPort]:
-    """Return the app's ports without their state, for `find_successor_port`."""
-    return [
-        AppPort(
-            index=index,
-            name=port.name or "",
-            container_port=getattr(port, "containerPort", None) or 0,
-            state=PortState.UNKNOWN,
-        )
-        for index, port in enumerate(ports_of(spec)[:_MAX_PROBED_PORTS])
-    ]
+def list_probed_ports(spec: RunSpec) -> list[AppPort]:
+    return list_port_identities(spec)[:_MAX_PROBED_PORTS]
+
+
+def list_http_routes(spec: RunSpec) -> dict[int, IngressRoute]:
+    """Return the routes over which the app's tasks get HTTP/1 requests, by the index of their port."""
+    return {route.index: route for route in list_routes(spec) if (route.mode, route.protocol) == ("http", "http1")}
 
 
 def map_ports(indexes: tuple[int, ...], old: RunSpec, new: RunSpec) -> tuple[int, ...]:
     """Return the indexes that these ports of the definition `old` have in `new`, leaving out removed ports."""
-    if not indexes or ports_of(old) == ports_of(new):
+    if not indexes or (ports_of(old), old.labels) == (ports_of(new), new.labels):
         return indexes
-    before, after = list_port_identities(old), list_port_identities(new)
-    successors = (find_successor_port(before[index], before, after) for index in indexes)
-    return tuple(sorted({port.index for port in successors if port}))
+    matches = match_ports(old, new)
+    heirs = {heir for index in indexes for heir in matches[index]}
+    # A port that hands its URL to another one may have further clients.
+    names = {ports_of(old)[index].name for index in indexes}
+    return tuple(port.index for port in list_probed_ports(new) if port.index in heirs or port.name in names)
 
 
 def _find_tcp_host_port(instance: Instance, index: int) -> int | None:
     host_ports = [port for task in instance.tasks for port in task.ports]
     is_tcp = index < len(host_ports) and "tcp" in ports_of(instance.app)[index].protocol
     return host_ports[index] if is_tcp else None
-
-
-def _list_health_check_ports(spec: RunSpec) -> list[int]:
-    """Return the indexes of the ports that the app's health checks refer to."""
-    if isinstance(spec, Pod):
-        checks = (container.healthCheck for container in spec.containers if container.healthCheck)
-        names = {target.endpoint for check in checks for target in (check.http, check.tcp) if target}
-        return [index for index, endpoint in enumerate(spec.endpoints) if endpoint.name in names]
-    return [check.portIndex or 0 for check in spec.healthChecks if check.protocol != "COMMAND" and check.port is None]
 
 
 def _list_mapped_ports(spec: RunSpec) -> list[int]:

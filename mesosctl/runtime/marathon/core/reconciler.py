@@ -88,8 +88,10 @@ class DesiredState(msgspec.Struct, frozen=True):
 
     No running instance is replaced while this is true.
     """
-    awaits_probes: bool = False
-    """Whether a release is still probing the old instances. No running instance is replaced until then."""
+    keeps_running: bool = False
+    """Whether no running instance may be replaced yet, because a release probes them or has just switched routes."""
+    awaits_switch: bool = False
+    """Whether the new instances get no requests yet (see `route_switch.py`), and so do not count as serving."""
     held_count: int = 0
     """How many instances await a restore, and have been subtracted from `count`."""
 
@@ -265,7 +267,7 @@ def _advance_upgrade(
     old_ids = {i.id for i in old}
     new = [i for i in staying if i.id not in old_ids]
     min_serving, max_existing = compute_upgrade_limits(desired)
-    ready_new_count = sum(view.ready(i) for i in new)
+    ready_new_count = 0 if desired.awaits_switch else sum(view.ready(i) for i in new)
 
     old_still_needed = max(0, min_serving - ready_new_count)
     candidates: list[Instance] = []
@@ -294,7 +296,7 @@ def _advance_upgrade(
         ]
     # If a new task would not fit into the instance's reservation yet, stopping the running task would only cause an
     # outage.
-    if desired.lacks_room or desired.awaits_probes:
+    if desired.lacks_room or desired.keeps_running:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if len(new) > desired.count:
         surplus = select(desired.app, new, len(new) - desired.count, desired.kills, view.assess)

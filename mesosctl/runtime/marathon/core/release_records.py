@@ -8,20 +8,28 @@ it writes that history, so a change that it makes cannot leave an outdated recor
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.core.declared_times import compute_start_seconds
 from mesosctl.runtime.marathon.core.grace_periods import compute_stop_seconds
 from mesosctl.runtime.marathon.core.history import Histories
 from mesosctl.runtime.marathon.core.instances import Instances
-from mesosctl.runtime.marathon.core.port_checks import map_ports
-from mesosctl.runtime.marathon.core.structs import Deployment, KnownVersion, Move, Release, ReleaseRecord, Snapshot
+from mesosctl.runtime.marathon.core.port_checks import list_http_routes, map_ports
+from mesosctl.runtime.marathon.core.structs import (
+    Deployment,
+    KnownVersion,
+    Move,
+    Release,
+    ReleaseRecord,
+    Snapshot,
+    has_checks,
+)
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.group import find_spec
 from mesosctl.shared.marathon_model.own_labels import RESTARTED
 
@@ -45,6 +53,11 @@ class ReleaseRecords:
     def get_definition(self, app_id: str, known: KnownVersion) -> RunSpec:
         return self._definitions[app_id][known.version]
 
+    def list_definitions(self) -> Iterator[RunSpec]:
+        """Yield the definitions that the records refer to. This works on copies, so another thread may call it."""
+        for definitions in self._definitions.copy().values():
+            yield from definitions.copy().values()
+
     def store(self, app_id: str, record: ReleaseRecord) -> None:
         """Replace an app's record, and write it if it has changed."""
         if record != self.get(app_id):
@@ -64,7 +77,10 @@ class ReleaseRecords:
         if not inherits_ports:
             return known
         return replace(
-            known, ports=self.list_required_ports(spec), shared_ports=self.list_required_ports(spec, shared=True)
+            known,
+            ports=self.list_required_ports(spec),
+            shared_ports=self.list_required_ports(spec, shared=True),
+            http_ports=self.list_answering_ports(spec),
         )
 
     def list_required_ports(self, spec: RunSpec, *, shared: bool = False) -> tuple[int, ...]:
@@ -78,6 +94,14 @@ class ReleaseRecords:
         if known := record.baseline:
             return map_ports(known.shared_ports if shared else known.ports, self.get_definition(spec.id, known), spec)
         return ()
+
+    def list_answering_ports(self, spec: RunSpec) -> tuple[int, ...]:
+        """Return the indexes of the ports at which a version must answer HTTP, because no check shows that it works."""
+        known = self.get(spec.id).baseline
+        if not (known and known.http_ports) or has_checks(spec):
+            return ()
+        heirs = map_ports(known.http_ports, self.get_definition(spec.id, known), spec)
+        return tuple(index for index in list_http_routes(spec) if index in heirs)
 
     def load(self, snapshot: Snapshot, specs: Mapping[str, RunSpec], now: float, options: Options) -> None:
         """Drop the stored records that no longer fit, and rebuild the releases of deployments that lack one."""
@@ -106,7 +130,7 @@ class ReleaseRecords:
 
         deploying = {app_id for deployment in snapshot.deployments for app_id in deployment.affected}
         for app_id, spec in specs.items():
-            if app_id not in deploying and self.get(app_id) == ReleaseRecord():
+            if app_id not in deploying and replace(self.get(app_id), routed="") == ReleaseRecord():
                 self._rebuild_stopped_release(spec)
 
     def _rebuild_stopped_release(self, spec: RunSpec) -> None:

@@ -4,17 +4,18 @@ Through its labels, an app asks for a *route* to one of its ports. Each route *c
 port on which the ingress listens). If several apps make the same claim, only one app wins, and is the claim's *holder*:
 see `_rank_by_seniority`. `RouteTable` decides these conflicts, and adds to each route its *upstreams*, the tasks that
 can take requests. The ingress fetches the routes from Marathon, and reports back what it serves. `serving.py` compares
-that report with the routes.
+that report with the routes. During a release, an app may still have the routes of its old version (`route_switch.py`).
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple, Protocol
 
 import msgspec
 
+from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision
@@ -27,6 +28,7 @@ from mesosctl.shared.marathon_model.ingress import (
     compute_exposure,
     has_labels,
 )
+from mesosctl.shared.marathon_model.succession import compute_interim_routes
 
 UpstreamState = Literal["ready", "unknown", "unreachable"]
 _replace = msgspec.structs.replace
@@ -64,6 +66,10 @@ class AppRoutes(NamedTuple):
     """
 
     @property
+    def claims(self) -> set[IngressClaim]:
+        return {claim for route in (*self.exposure.routes, *self.exposure.refused) for claim in route.claims}
+
+    @property
     def problems(self) -> list[str]:
         lost = (f"{claim} is not served: it belongs to {holder}" for claim, holder in self.lost.items())
         return [*self.exposure.problems, *lost]
@@ -93,17 +99,30 @@ class LiveRoute(NamedTuple):
 class RouteTable:
     """The routes of all apps. Conflicting claims are decided again whenever any app's definition changes."""
 
-    def __init__(self, workloads: RouteSource) -> None:
+    def __init__(self, workloads: RouteSource, switch: RouteSwitch) -> None:
         self._workloads = workloads
+        self._switch = switch
         self._root: Group | None = None
         self._apps: dict[str, AppRoutes] = {}
+        self._held: dict[str, App] = {}
+        self._served: dict[str, AppRoutes] = {}
 
     @property
     def apps(self) -> Mapping[str, AppRoutes]:
-        """The routes of each app, by app id. They are computed again if the tree of definitions has changed."""
+        """The routes that the newest definition of each app asks for, by app id."""
         if self._root is not self._workloads.root:
-            self._root, self._apps = self._workloads.root, self._settle_claims()
+            self._root, self._apps = self._workloads.root, _settle_claims(self._list_requested())
+            self._held, self._served = {}, self._apps
         return self._apps
+
+    @property
+    def served(self) -> Mapping[str, AppRoutes]:
+        """The routes that the ingress gets, by app id."""
+        requested = self.apps
+        if self._held != self._switch.held:
+            self._held = dict(self._switch.held)
+            self._served = _settle_claims(_list_served(requested, self._held))
+        return self._served
 
     def make_live_route(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
         """Return a requested route as the ingress gets it: with its upstreams, and without the claims that it has
@@ -124,34 +143,58 @@ class RouteTable:
         )
         return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
 
-    def _settle_claims(self) -> dict[str, AppRoutes]:
-        """Give each host name and port to the highest-ranking app that claims it, and return the routes by app id."""
-        holders: dict[IngressClaim, IngressRoute] = {}
-        settled = {}
+    def _list_requested(self) -> Iterator[tuple[App, Exposure]]:
+        """Yield each app with the routes that it asks for, the highest-ranking app first."""
         apps = (spec for spec in self._workloads.specs.values() if isinstance(spec, App))
         for app in sorted(apps, key=_rank_by_seniority):
             cached = self._apps.get(app.id)
-            exposure = cached.exposure if cached and cached.app is app else compute_exposure(app)
-
-            lost = {}
-            # A refused route still wins its claims, so that no other app can take them.
-            for route in (*exposure.refused, *exposure.routes):
-                for claim in sorted(route.claims):
-                    holder = holders.setdefault(claim, route)
-                    if holder.owner != route.owner:
-                        lost[claim] = holder.app
-            settled[app.id] = AppRoutes(app, exposure, lost, private_ports=set())
-
-        _settle_deployment_groups(settled)
-        return settled
+            yield app, cached.exposure if cached and cached.app is app else compute_exposure(app)
 
     def _list_upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
         """Yield the route's tasks that may get requests, each with its address and state."""
-        workloads = self._workloads
+        workloads, app = self._workloads, self.apps[route.app].app
         for instance in workloads.instances(route.app):
             address = _find_task_address(instance, route.index)
-            if address and (state := workloads.upstream_state(instance)):
+            if address and self._switch.is_routed(instance, app) and (state := workloads.upstream_state(instance)):
                 yield Upstream(instance.task_id, *address, state)
+
+
+def _list_served(requested: Mapping[str, AppRoutes], held: Mapping[str, App]) -> Iterator[tuple[App, Exposure]]:
+    """Yield the routed version of each app with its routes. `held` has the versions that are not the newest."""
+    claimed = {claim for app_routes in requested.values() for claim in app_routes.claims}
+    for id, app_routes in requested.items():
+        if id in held:
+            taken, routes = claimed - app_routes.claims, compute_interim_routes(held[id], app_routes.app)
+            yield held[id], Exposure(tuple(_remove_claims(route, taken) for route in routes))
+        else:
+            yield app_routes.app, app_routes.exposure
+
+
+def _remove_claims(route: IngressRoute, taken: set[IngressClaim]) -> IngressRoute:
+    """Return an old version's route without the paths, host names and service port that other apps have taken over."""
+    named = _replace(route, port=None)
+    paths = tuple(path for path in route.paths if _replace(named, paths=(path,)).claims - taken) or route.paths
+    hosts = tuple(host for host in route.hosts if taken.isdisjoint(_replace(named, hosts=(host,), paths=paths).claims))
+    port = route.port if taken.isdisjoint(_replace(route, hosts=()).claims) else None
+    return _replace(route, hosts=hosts, paths=paths, port=port)
+
+
+def _settle_claims(apps: Iterable[tuple[App, Exposure]]) -> dict[str, AppRoutes]:
+    """Give each host name and port to the first app that claims it, and return the routes by app id."""
+    holders: dict[IngressClaim, IngressRoute] = {}
+    settled = {}
+    for app, exposure in apps:
+        lost = {}
+        # A refused route still wins its claims, so that no other app can take them.
+        for route in (*exposure.refused, *exposure.routes):
+            for claim in sorted(route.claims):
+                holder = holders.setdefault(claim, route)
+                if holder.owner != route.owner:
+                    lost[claim] = holder.app
+        settled[app.id] = AppRoutes(app, exposure, lost, private_ports=set())
+
+    _settle_deployment_groups(settled)
+    return settled
 
 
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:

@@ -79,6 +79,8 @@ class _Port(NamedTuple):
     """
     age: float
     """The seconds since the app's configuration was last changed."""
+    interim: Sequence[IngressRoute] | None
+    """The old version's routes with their tasks, if the ingress still gets those instead."""
 
     @property
     def key(self) -> str:
@@ -126,6 +128,10 @@ class Serving:
             return None
         latest = next(reversed(self._received.values()))
         return _extract_settings(latest.report)
+
+    def serves(self, route: IngressRoute) -> bool:
+        """Return whether the cluster has an ingress, and the route's group selects it."""
+        return self._workloads.has_ingress and (self.get_ingress_settings() or IngressFacts()).serves(route)
 
     def list_urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
         """Return all URLs of the app, each with its state. The ingress does not serve pods, so a pod has no URLs."""
@@ -214,10 +220,16 @@ class Serving:
         current_task_ids = {instance.task_id for instance in instances if config_version(instance.app) == version}
         age = max(0.0, self._clock.now() - parse_version(version))
 
+        served, interim = self._routes.served[app_routes.app.id], None
+        if served.app is app_routes.app:
+            app_routes = served
+        else:
+            interim = [self._routes.make_live_route(served, route).route for route in served.exposure.routes]
+
         for route in sorted((*app_routes.exposure.routes, *app_routes.exposure.refused), key=lambda route: route.index):
             live = self._routes.make_live_route(app_routes, route)
             ready = current_task_ids.intersection(task.task for task in live.route.upstreams if task.state == "ready")
-            yield _Port(app_routes, route, live, frozenset(ready), age)
+            yield _Port(app_routes, route, live, frozenset(ready), age, interim)
 
     def _judge_urls(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
         """Yield the URLs of one port with their states: first its host names, then its service port on each ingress
@@ -270,6 +282,9 @@ class Serving:
         if not hosts:
             message = "the ingress does not report what it serves; it may be older than Marathon"
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, message)
+
+        if port.interim is not None:
+            return _judge_without_ready_tasks(port)
 
         findings = [self._judge_on_host(port, host, name) for host in hosts]
         worst = min(findings, key=lambda finding: _WORST_FIRST.index(finding.state))
@@ -366,7 +381,7 @@ def _find_definition_problem(port: _Port, name: str | None, settings: IngressFac
 
 def _judge_without_ready_tasks(port: _Port) -> _Finding:
     """Return the finding for a port that has no ready task of the current configuration."""
-    states = {upstream.state for upstream in port.live.route.upstreams}
+    states = {upstream.state for route in port.interim or [port.live.route] for upstream in route.upstreams}
     if "ready" in states:
         return _Finding(UrlState.PENDING, UrlReason.OLD_TASKS, "only old instances are ready")
     if "unknown" in states:

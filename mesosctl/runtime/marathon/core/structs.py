@@ -577,6 +577,8 @@ class KnownVersion(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The ports on which all instances listen. Each replacement must open them before an old instance stops."""
     shared_ports: tuple[int, ...] = ()
     """The ports on which only some instances listen, the others being standbys. One replacement must open them."""
+    http_ports: tuple[int, ...] = ()
+    """The ports to which the ingress routes HTTP, and at which an instance has answered a request."""
 
 
 class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -659,6 +661,8 @@ class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     trial_task: str = ""
     """A task in a long trial, which has worked since `trial_since`. A new leader could not know that otherwise."""
     trial_since: float = 0.0
+    routed: str = ""
+    """The configuration whose routes the ingress gets, while instances need different ones; see `route_switch.py`."""
 
     @property
     def open_release(self) -> Release | None:

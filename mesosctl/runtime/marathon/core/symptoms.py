@@ -11,25 +11,24 @@ that a deployment has failed.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.availability import Assessor
-from mesosctl.runtime.marathon.core.declared_times import compute_recovery_seconds, list_health_checks
 from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
+from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.obstacles import Obstacle
-from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, Deployment, Goal, Instance
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS, MAX_STABLE_SECONDS
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.shared.marathon_model.declared_times import compute_recovery_seconds, list_health_checks
 from mesosctl.shared.marathon_model.pod import PodHealthCheck
 
-_DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
 _TRANSIENT_CONDITIONS = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
 """The conditions of an instance that is starting or stopping."""
 _FIXES: dict[str, str] = {
@@ -50,7 +49,8 @@ _SLOW_START_ADVICE = "if it needs longer to start, set gracePeriodSeconds in its
 class Symptoms:
     """Measures the symptoms of apps.
 
-    The callback `definition` returns the definition that an instance would run next.
+    The callback `definition` returns the definition that an instance would run next. `lingering` has the apps whose old
+    instances are about to stop after a switch of routes.
     """
 
     def __init__(
@@ -58,14 +58,14 @@ class Symptoms:
         clock: Clock,
         instances: Instances,
         health: HealthChecks,
-        ports: PortChecks,
         definition: Callable[[Instance], RunSpec],
         assessor: Assessor,
+        lingering: Collection[str],
     ) -> None:
+        self._lingering = lingering
         self._clock = clock
         self._instances = instances
         self._health = health
-        self._ports = ports
         self._definition = definition
         self._assessor = assessor
         self._leading_since = clock.monotonic()
@@ -138,30 +138,26 @@ class Symptoms:
         has_failed = self._health.healthy(instance) is False
         reason = "the health check fails" if has_failed else "no health check has passed"
         reason += f" on {instance.agent.host}"
-        if error := self._health.last_error(instance):
+        if error := self._assessor.crashes.find_health_error(instance):
             reason += f": {error}"
 
         checks = list_health_checks(app)
         start_seconds = max(map(_compute_start_allowance, checks))
-        if not has_failed:
-            # No check has failed, so the program may simply be slow to start. `_compute_start_allowance` ignores the
-            # default grace period, which may be too strict here. So also allow the time that the program took to open
-            # its port, up to the grace period. While the port is still closed, `measure_time_to_listen` is infinite,
-            # and the program gets the whole grace period.
-            grace = max(check.gracePeriodSeconds for check in checks)
-            start_seconds = max(start_seconds, min(grace, self._ports.measure_time_to_listen(instance)))
-        elif self._health.has_been_healthy(instance):
+        if has_failed and self._health.has_been_healthy(instance):
             start_seconds = max(start_seconds, compute_recovery_seconds(app))
 
+        # The log of a task that has only just been restarted would show nothing.
+        failed_start = self._assessor.crashes.find_failed_start(instance)
+        place = failed_start.task if failed_start else next(iter(list_task_places(instance)))
         yield Symptom(
             kind=SymptomKind.HEALTH_CHECK,
             reason=reason,
             seconds=_round_seconds(lasted),
             start_seconds=start_seconds,
             interval_seconds=max(check.intervalSeconds for check in checks),
-            task_id=instance.id if isinstance(app, Pod) else instance.task_id,
-            host=instance.agent.host,
-            agent_id=instance.agent.id,
+            task_id=place.instance,
+            host=place.host,
+            agent_id=place.agent_id,
             fix=_suggest_health_fix(checks),
         )
 
@@ -169,11 +165,12 @@ class Symptoms:
         """Return for how many seconds the instance has not been healthy.
 
         If the instance was healthy once, the time counts from when its checks began to fail. Otherwise the time counts
-        from the start of the instance.
+        from the start of the instance, and a restart for never passing the checks does not begin it again.
         """
         if self._health.healthy(instance) is False and self._health.has_been_healthy(instance):
             return self._health.measure_failing_time(instance)
-        return self._clock.now() - instance.since
+        failed_start = self._assessor.crashes.find_failed_start(instance)
+        return self._clock.now() - (failed_start.since if failed_start else instance.since)
 
     def _measure_placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom for instances that cannot be placed, unless the app or its deployment is making progress."""
@@ -189,7 +186,7 @@ class Symptoms:
 
         A stopping instance may free resources, and a starting instance may allow the deployment to continue.
         """
-        if any(map(self._is_in_transition, self._instances.list_by_app(app_id))):
+        if app_id in self._lingering or any(map(self._is_in_transition, self._instances.list_by_app(app_id))):
             return 0.0
         return self._instances.seconds_unchanged(app_id)
 
@@ -336,16 +333,11 @@ def _sends_address_as_host(check: AppHealthCheck | PodHealthCheck) -> bool:
 
 
 def _compute_start_allowance(check: AppHealthCheck | PodHealthCheck) -> float:
-    """Return how long the check allows an app to start: the longer of the check's delay and grace period.
-
-    A grace period with the default value of five minutes is ignored. The app's author has not chosen that value, so it
-    does not show how long the app needs.
-    """
+    """Return how long the check allows an app to start: the longer of the check's delay and grace period."""
     # Only checks that an agent runs have an initial delay.
     is_delayed = isinstance(check, PodHealthCheck) or is_run_by_agent(check)
     delay = check.delaySeconds if is_delayed else 0
-    grace = 0 if check.gracePeriodSeconds == _DEFAULT_GRACE else check.gracePeriodSeconds
-    return max(delay, grace)
+    return max(delay, check.gracePeriodSeconds)
 
 
 def _round_seconds(elapsed: float) -> float:

@@ -71,10 +71,8 @@ def find_release_failure(
     `since` is the release's version, which is a timestamp. Crashes count only if the last crash happened at or after
     that time.
 
-    `grace` is the longest health check grace period that the user wrote in the app's definition file. A health check
-    gets at least that long to pass. Usually the symptom's `start_seconds` covers the grace period already. But Marathon
-    ignores a grace period that equals the default, because it cannot tell whether the user wrote that value. Only a
-    caller that has the file knows.
+    `grace` is the least time that a health check gets to pass. Clients pass the longest grace period in their files,
+    because up to 0.10.0 a symptom's `start_seconds` leaves out a grace period that equals the default.
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:

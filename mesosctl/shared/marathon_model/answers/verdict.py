@@ -193,6 +193,8 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     changed_volumes: tuple[VolumeChange, ...] = ()
     without_effect: tuple[str, ...] = ()
     """The fields and labels that will have no effect. The verdict's mistakes and warnings say why."""
+    notes: tuple[str, ...] = ()
+    """Sentences on how the release will go, and on what it cannot notice."""
 
 
 class Verdict(msgspec.Struct, frozen=True, rename="camel"):

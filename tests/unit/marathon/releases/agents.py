@@ -20,6 +20,7 @@ from tests.helpers.runtime.marathon_core import START, offer
 from tests.unit.marathon.residents import label
 
 HOSTS = ("a1", "a2", "a3")
+PREFIX = "/shop"
 TASK_CPUS = 0.1
 KILLING_REPORT_SECONDS = 10
 """How late the news that a task is being killed may reach Marathon."""
@@ -59,6 +60,41 @@ class Timings(Struct, frozen=True, repr_omit_defaults=True):
     max_failures: int = 3
 
 
+class Routes(Struct, frozen=True, repr_omit_defaults=True):
+    """How a version wants to be reached. Different numbers stand for different values, and 0 for no restriction."""
+
+    index: int = 0
+    """How many idle ports come before the one on which the program listens."""
+    name: int = 0
+    strips_prefix: bool = False
+    password: int = 0
+    network: int = 0
+
+    @property
+    def auth(self) -> str | None:
+        return f"shop:user{self.password}:$1$salt${'x' * 22}" if self.password else None
+
+    @property
+    def networks(self) -> tuple[str, ...]:
+        return (f"10.{self.network}.0.0/16",) if self.network else ()
+
+    def format_host(self, app: str) -> str:
+        return f"{app[1:]}{self.name}.test"
+
+    def make_fields(self, app: str) -> dict[str, object]:
+        labels = {
+            "VHOST": self.format_host(app),
+            "PATH": PREFIX,
+            "HTTP_BACKEND_PROXYPASS_PATH": self.strips_prefix and PREFIX,
+            "AUTH": self.auth,
+            "BACKEND_NETWORK_ALLOWED_ACL": " ".join(self.networks),
+        }
+        return {
+            "portDefinitions": [*({"name": f"idle{number}"} for number in range(self.index)), {"name": "web"}],
+            "labels": {f"HAPROXY_{self.index}_{name}": value for name, value in labels.items() if value},
+        }
+
+
 def get_program(version: str) -> Program:
     """Return the program of a version. In the simulation, a version is an app's command, such as `v3 SLOW`."""
     return Program[version.split()[1]]
@@ -75,6 +111,8 @@ class Task:
     """The reservation and the name of each reserved resource that the task uses."""
     timings: Timings
     exits_after: float
+    routes: Routes
+    web_port: int
     state: TaskState = TaskState.TASK_STAGING
     age: int = 0
     is_killed: bool = False
@@ -82,6 +120,11 @@ class Task:
     has_passed_check: bool = False
     failures_to_come: int = 0
     """How many health checks the task will fail although it serves its clients."""
+    has_faltered: bool = False
+
+    @property
+    def host_name(self) -> str:
+        return self.routes.format_host(self.app)
 
     @property
     def starts_after(self) -> int:
@@ -104,6 +147,8 @@ class Agents:
 
     def __init__(self, timings: Mapping[str, Timings]) -> None:
         self.timings = timings
+        self.routes: dict[tuple[str, str], Routes] = {}
+        """By app and version. It is empty without an ingress."""
         self.slots: dict[str, int] | None = None
         """For how many tasks each host has room, or None if there is room for everything."""
         self.starts_fail_until = 0.0
@@ -148,10 +193,13 @@ class Agents:
 
     def answer(self, probe: Probe) -> ProbeResult:
         task = self.tasks.get(probe.task_id)
+        if task and probe.port != task.web_port:
+            task = None
         if task and task.listens and probe.purpose is Purpose.HEALTH:
             task.has_passed_check = not task.failures_to_come
             if task.failures_to_come:
                 task.failures_to_come -= 1
+                task.has_faltered = True
                 return ProbeResult(connected=True, status=503)
         if probe.purpose is Purpose.HOST or (task and task.listens):
             return ProbeResult(connected=True, status=200)
@@ -191,4 +239,9 @@ class Agents:
         reserved = {(label(resource), resource.name) for resource in info.resources if resource.reservation}
         program = Program.CRASHES if self.now < self.starts_fail_until else get_program(version)
         timings = self.timings.get(app, Timings())
-        self.tasks.setdefault(id, Task(id, app, version, program, host, reserved, timings, program.exits_after))
+        routes = self.routes.get((app, version), Routes())
+        environment = {variable.name: variable.value for variable in info.command.environment.variables}
+        port = int(environment.get(f"PORT{routes.index}", 0))
+        self.tasks.setdefault(
+            id, Task(id, app, version, program, host, reserved, timings, program.exits_after, routes, port)
+        )

@@ -7,6 +7,8 @@ from contextlib import suppress
 from copy import deepcopy
 from typing import Any
 
+from msgspec.structs import replace
+
 from mesosctl.runtime.marathon.core.deployments import LockedError
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Deployment
@@ -14,10 +16,11 @@ from mesosctl.shared.marathon_model import App, parse_app, put, update_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck, find_release_failure
 from tests.helpers.runtime.marathon_core import START
 from tests.unit.marathon.releases import steps
-from tests.unit.marathon.releases.agents import HOSTS, TASK_CPUS, Agents, Program, Task, get_program
+from tests.unit.marathon.releases.agents import HOSTS, TASK_CPUS, Agents, Program, Routes, Task, get_program
 from tests.unit.marathon.releases.leaders import EarlierLeader, EndlessWrites, Leader
 from tests.unit.marathon.releases.referee import BrokenInvariant, Invariant, Referee, Request
 from tests.unit.marathon.releases.steps import APPS, WEB, WORKER, Scenario, Sender, Shape, Step
+from tests.unit.marathon.releases.traffic import Traffic
 
 TIMEOUT_SECONDS = 600
 DRAIN_SECONDS = 90
@@ -37,6 +40,7 @@ class Cluster:
         self._shapes = {WEB: scenario.web, WORKER: scenario.worker}
         self._agents = Agents({id: shape.timings for id, shape in self._shapes.items()})
         self._referee = Referee(self._agents)
+        self._traffic = Traffic(self._agents, self._referee)
         self._store: dict[str, bytes] = {}
         self._leader = Leader(self._store, self._agents, self._check_kill)
         self._commands: list[Command] = []
@@ -93,9 +97,9 @@ class Cluster:
         match step:
             case steps.Wait(seconds):
                 self._wait(seconds)
-            case steps.Apply(web, worker, sender, force, stable):
+            case steps.Apply(web, worker, sender, force, stable, routes):
                 programs = zip(APPS, (web, worker), strict=True)
-                versions = {id: self._name_version(id, program) for id, program in programs if program}
+                versions = {id: self._name_version(id, program, routes) for id, program in programs if program}
                 self._release(versions, sender, force=force, stable=stable)
             case steps.Restart(id, sender, force):
                 self._release({id: self._marathon.apps[id].cmd}, sender, force=force)
@@ -142,6 +146,9 @@ class Cluster:
             self._observe_marathon()
             self._leader.advance()
             self._observe_marathon()
+            if self._scenario.routes:
+                self._traffic.follow(self._marathon)
+                self._traffic.send_requests()
             for command in list(self._commands):
                 try:
                     next(command)
@@ -174,12 +181,14 @@ class Cluster:
         self._referee.check_kill(task)
 
     def _elect(self, step: steps.Elect) -> None:
+        self._traffic.note_election()
         for _ in range(step.after):
             self._agents.advance()
         self._leader = (EarlierLeader if step.is_earlier else Leader)(self._store, self._agents, self._check_kill)
         if not self._referee.is_judging:
             running = {one.task_id for id in APPS for one in self._marathon.instances(id) if one.is_running}
             self._referee.note_end_of_earlier_leader(running)
+            self._traffic.forget_tasks()  # That leader has not stored which version it routed to.
         self._referee.is_judging = self._leader.judges_releases
 
     def _back_up(self) -> None:
@@ -190,6 +199,7 @@ class Cluster:
     def _restore(self) -> None:
         store, expectations, known_tasks = deepcopy(self._backup)
         self._lose_clients()
+        self._traffic.forget_tasks()
         self._store = store
         self._elect(steps.Elect())
         self._referee.apps = expectations
@@ -203,9 +213,12 @@ class Cluster:
     # Requests.
 
     def _create_apps(self, shapes: Mapping[str, Shape]) -> None:
-        versions = {id: self._name_version(id, shape.first) for id, shape in shapes.items()}
+        versions = {id: self._name_version(id, shape.first, self._scenario.routes) for id, shape in shapes.items()}
         deployment = self._send(
-            {id: _define_app(shape, versions[id], is_full=self._scenario.is_full) for id, shape in shapes.items()}
+            {
+                id: _define_app(shape, is_full=self._scenario.is_full) | self._define_version(id, versions[id])
+                for id, shape in shapes.items()
+            }
         )
         self._referee.note_request(Request(deployment.id, versions, Sender.PLAIN), self._marathon.apps)
         while self._marathon.deployments or self._referee.find_unfinished() or self._has_starting_tasks():
@@ -218,11 +231,31 @@ class Cluster:
     def _has_starting_tasks(self) -> bool:
         return any(task.program.ever_listens and not task.listens for task in self._agents.tasks.values())
 
-    def _name_version(self, id: str, program: Program) -> str:
+    def _name_version(self, id: str, program: Program, routes: Routes | None) -> str:
         if self._shapes[id].has_health_check and program in (Program.PORTLESS, Program.IGNORES_PORT):
             program = Program.SLOW
         self._versions[id].append(f"v{len(self._versions[id]) + 1} {program.name}")
-        return self._versions[id][-1]
+        version, known = self._versions[id][-1], self._agents.routes
+        if routes and self._shapes[id].has_volume:
+            routes = replace(routes, index=0)  # The simulated agents cannot add ports to a reservation.
+        if self._scenario.routes:
+            known[id, version] = routes or known[id, self._marathon.apps[id].cmd]
+        return version
+
+    def _define_version(self, id: str, version: str) -> dict[str, Any]:
+        if get_program(version) is Program.PORTLESS:
+            return {"cmd": version, "portDefinitions": [], "labels": {}}
+        shape, routes = self._shapes[id], self._agents.routes.get((id, version))
+        check = {
+            "protocol": "HTTP",
+            "portIndex": routes.index if routes else 0,
+            "intervalSeconds": shape.timings.interval,
+            "timeoutSeconds": 1,
+            "gracePeriodSeconds": shape.timings.start + shape.timings.spare_grace,
+            "maxConsecutiveFailures": shape.timings.max_failures,
+        }
+        ports = routes.make_fields(id) if routes else {"portDefinitions": [{"port": 0}]}
+        return {"cmd": version, "healthChecks": [check] if shape.has_health_check else [], **ports}
 
     def _send(
         self,
@@ -263,7 +296,7 @@ class Cluster:
         stable: int = 5,
         sources: Mapping[str, str] = {},
     ) -> None:
-        changes = {id: _define_version(version) for id, version in versions.items()}
+        changes = {id: self._define_version(id, version) for id, version in versions.items()}
         deployment = self._send(changes, _make_check(sender, stable), force=force, sources=sources)
         request = Request(deployment.id, versions, sender, 0 if sender is Sender.PLAIN else stable)
         self._referee.note_request(request, self._marathon.apps)
@@ -399,31 +432,18 @@ def _make_check(sender: Sender, stable: int) -> StartupCheck | None:
     return None if sender is Sender.PLAIN else StartupCheck(stable_seconds=stable)
 
 
-def _define_version(version: str) -> dict[str, Any]:
-    return {"cmd": version, "portDefinitions": [] if get_program(version) is Program.PORTLESS else [{"port": 0}]}
-
-
-def _define_app(shape: Shape, version: str, *, is_full: bool) -> dict[str, Any]:
+def _define_app(shape: Shape, *, is_full: bool) -> dict[str, Any]:
     minimum, over = shape.minimum_capacity, shape.over_capacity
     if shape.has_volume:
         minimum, over = min(minimum, 0.5), 0
     strategy = {"minimumHealthCapacity": minimum, "maximumOverCapacity": over}
-    check = {
-        "protocol": "HTTP",
-        "intervalSeconds": shape.timings.interval,
-        "timeoutSeconds": 1,
-        "gracePeriodSeconds": shape.timings.start + shape.timings.spare_grace,
-        "maxConsecutiveFailures": shape.timings.max_failures,
-    }
     return {
-        **_define_version(version),
         "cpus": TASK_CPUS,
         "mem": 32,
         "instances": shape.instances,
         "taskKillGracePeriodSeconds": shape.timings.stop,
         # Without a strategy, an old instance may give way to its successor.
         **({} if is_full and minimum == 1 else {"upgradeStrategy": strategy}),
-        "healthChecks": [check] if shape.has_health_check else [],
         "dependencies": [WEB] if shape.depends_on_web else [],
         **({"container": {"type": "MESOS", "volumes": [VOLUME]}} if shape.has_volume else {}),
     }

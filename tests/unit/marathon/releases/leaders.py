@@ -49,6 +49,8 @@ class Leader(FakeEffects):
 
         self._clock = SimulatedClock(agents.now)
         self.marathon = Marathon(OPTIONS, self._clock, self, Random(agents.now))
+        # The simulated ingress applies each change at once, so no kill has to wait for it.
+        self.marathon.departures.begin = lambda *_, **__: False
         self.marathon.start(self._archive.snapshot())
         self.marathon.on_connected(None, FRAMEWORK)
 

@@ -28,6 +28,9 @@ class Invariant(Enum):
     PROGRESS = "a version that works within its declared times is released, and not rolled back"
     UNDOING = "a restart keeps its definition, and a cancellation undoes only its deployment, as its plan says"
     SERVING = "an old instance that exits during a release is replaced, as far as upgradeStrategy demands"
+    RULES = "a request never reaches an instance through another version's port or path rules"
+    ACCESS = "a version is served with the password and networks of the newest definition, or else with its own"
+    REQUESTS = "while an instance of a good version serves, only a version that works takes its requests away"
 
 
 class BrokenInvariant(AssertionError):
@@ -190,7 +193,7 @@ class Referee:
                 left, sum(self._is_up(one) if one.version != definition.cmd else self._works(one) for one in others)
             )
         if left < minimum:
-            self._object(task.app, Invariant.CAPACITY, f"a kill of {task.version} leaves {left} of {minimum}")
+            self.object_to(task.app, Invariant.CAPACITY, f"a kill of {task.version} leaves {left} of {minimum}")
 
     def check_cancellation(self, definition: App, *, is_plain: bool) -> None:
         """Check the definition to which a client has returned the app by cancelling its deployment."""
@@ -204,7 +207,7 @@ class Referee:
         """Check that a cancellation has led to the definition that the app had at the timestamp `version`."""
         expected, result = (self._commands[definition.id, version], instances), (definition.cmd, definition.instances)
         if result != expected:
-            self._object(definition.id, Invariant.UNDOING, f"the cancellation leads to {result}, not to {expected}")
+            self.object_to(definition.id, Invariant.UNDOING, f"the cancellation leads to {result}, not to {expected}")
 
     def check_own_changes(self, definitions: Mapping[str, App]) -> None:
         """Check the definitions that Marathon has changed by itself, which it may do only to roll back."""
@@ -213,15 +216,15 @@ class Referee:
         for id in changed:
             app, definition = self.apps[id], definitions[id]
             if not (app.request and app.request.sender is Sender.WAITING) or app.is_stopped:
-                self._object(id, Invariant.ROLLBACK, f"{app.definition.cmd} is rolled back unasked")
+                self.object_to(id, Invariant.ROLLBACK, f"{app.definition.cmd} is rolled back unasked")
             if all(map(self._is_sound, self._list_released_with(id))):
-                self._object(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
+                self.object_to(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
             if definition.instances != app.definition.instances:
-                self._object(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
+                self.object_to(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
             if not app.is_restarted:
                 self._check_target(definition)
             elif definition.cmd != app.definition.cmd:
-                self._object(id, Invariant.UNDOING, f"the restart of {app.definition.cmd} ends on {definition.cmd}")
+                self.object_to(id, Invariant.UNDOING, f"the restart of {app.definition.cmd} ends on {definition.cmd}")
         for id in changed:
             self._begin_version(definitions[id], None)
 
@@ -230,7 +233,7 @@ class Referee:
         version = app.definition.cmd
         works = any(task.version == version and self._works(task) for task in self._agents.list_tasks(id))
         if app.definition.instances and not works:
-            self._object(id, Invariant.SUCCESS, f"{version} is reported as working")
+            self.object_to(id, Invariant.SUCCESS, f"{version} is reported as working")
 
     def find_unfinished(self) -> BrokenInvariant | None:
         """Return what must still happen if the cluster is left alone, or None."""
@@ -291,7 +294,9 @@ class Referee:
         worked = self.apps[definition.id].worked
         # An app without instances returns to the definition with which it was parked, although that may never have run.
         if definition.instances and definition.cmd not in worked:
-            self._object(definition.id, Invariant.ROLLBACK, f"it returns to {definition.cmd}, not to {sorted(worked)}")
+            self.object_to(
+                definition.id, Invariant.ROLLBACK, f"it returns to {definition.cmd}, not to {sorted(worked)}"
+            )
 
     def _works(self, task: Task) -> bool:
         """Return whether the task is up, and will not crash within the time that its release has to wait."""
@@ -314,6 +319,6 @@ class Referee:
     def _list_released_with(self, id: str) -> list[str]:
         return [other for other in APPS if self.apps[other].request == self.apps[id].request]
 
-    def _object(self, id: str, invariant: Invariant, details: str) -> None:
+    def object_to(self, id: str, invariant: Invariant, details: str) -> None:
         if self.is_judging and not self.apps[id].is_forgotten:
             raise BrokenInvariant(invariant, f"{id}: {details}")

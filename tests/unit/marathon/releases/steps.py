@@ -7,7 +7,7 @@ from random import Random
 
 import msgspec
 
-from tests.unit.marathon.releases.agents import HOSTS, Program, Timings
+from tests.unit.marathon.releases.agents import HOSTS, Program, Routes, Timings
 
 WEB, WORKER = APPS = ("/web", "/worker")
 PAUSES = (0, 0, 0, 0, 1, 1, 2, 2, 3, 4, 5, 6, 8, 10, 12, 18, 25, 30, 90)
@@ -59,6 +59,8 @@ class Apply(Step):
     sender: Sender = Sender.WAITING
     force: bool = False
     stable: int = 5
+    routes: Routes | None = None
+    """The new versions' routes, or None to keep the present ones."""
 
 
 class Restart(Step):
@@ -141,6 +143,8 @@ class Scenario(msgspec.Struct, frozen=True, repr_omit_defaults=True):
     worker: Shape = Shape()
     is_full: bool = False
     """Whether the apps fill the cluster, while another app waits for room."""
+    routes: Routes | None = None
+    """The apps' first routes, or None for a cluster without an ingress."""
 
 
 def generate_scenario(seed: int) -> Scenario:
@@ -152,7 +156,18 @@ def generate_scenario(seed: int) -> Scenario:
     steps: list[Step] = []
     for _ in range(random.randint(8, 20)):
         steps += (_draw_step_without_room(random) if is_full else _draw_step(random), Wait(random.choice(pauses)))
-    return Scenario(tuple(steps), web, worker, is_full)
+    if seed % 2:
+        return Scenario(tuple(steps), web, worker, is_full)
+
+    for number, step in enumerate(steps):
+        if isinstance(step, Apply) and random.random() < 0.7:
+            steps[number] = msgspec.structs.replace(step, routes=_draw_routes(random))
+    return Scenario(tuple(steps), web, worker, is_full, _draw_routes(random))
+
+
+def _draw_routes(random: Random) -> Routes:
+    index, name, password, network = random.choices((0, 1, 2), (4, 1, 1), k=4)
+    return Routes(index, name, random.random() < 0.25, password, network)
 
 
 def _draw_shape(random: Random, *, may_depend: bool, is_full: bool) -> Shape:

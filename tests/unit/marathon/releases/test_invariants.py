@@ -1,7 +1,9 @@
 """Releases keep their promises in any sequence of good and bad versions, overrides, cancellations and elections.
 
 `steps.py` generates a scenario, and `cluster.py` plays it on Marathon's core (`leaders.py`). `referee.py` has the
-invariants, and judges by the tasks in `agents.py`. A failure prints a shortened scenario, which can be added to NAMED.
+invariants, and judges by the tasks in `agents.py` and the requests in `traffic.py`.
+
+A failure prints a shortened scenario, which can be added to NAMED.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ import pytest
 
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
-from tests.unit.marathon.releases.agents import Program, Timings
+from tests.unit.marathon.releases.agents import Program, Routes, Timings
 from tests.unit.marathon.releases.shrinking import describe_failure, find_broken_invariant, shrink
 from tests.unit.marathon.releases.steps import (
     Apply,
@@ -48,6 +50,20 @@ FORCED_WORKER = (Apply(SLOW, WORKS), Wait(8), Apply(worker=WORKS, force=True))
 LOST_RECORD = (Elect(is_earlier=True), Kill(), Wait(4), Elect())
 
 NAMED = {
+    "a port is inserted": Scenario((Apply(SLOW, routes=Routes(index=1)),), CHECKED, routes=Routes()),
+    "a plain request changes the prefix": Scenario(
+        (Apply(SLOW, sender=PLAIN, routes=Routes(strips_prefix=True)), Wait(5), Elect()), CHECKED, routes=Routes()
+    ),
+    "a crashing release removes the restrictions": Scenario(
+        (Apply(CRASHES, routes=Routes()),), routes=Routes(password=1, network=1)
+    ),
+    "a late crash changes the host name": Scenario(
+        (Apply(CRASHES_LATE, stable=30, routes=Routes(name=1, password=1)),), routes=Routes()
+    ),
+    "routes switch on a full cluster": Scenario((Apply(SLOW, routes=Routes(name=1)),), is_full=True, routes=Routes()),
+    "a failing release gives up a service port while another app needs one": Scenario(
+        (Apply(CRASHES, routes=Routes()), Apply(worker=WORKS, routes=Routes(index=2))), routes=Routes(index=1)
+    ),
     "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
     "new instances fail health checks during their trial": Scenario(
         (Apply(WORKS, stable=30), Wait(10), Falter()),

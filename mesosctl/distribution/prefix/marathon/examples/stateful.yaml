@@ -26,6 +26,7 @@ container:
     - containerPath: data
       persistent: {size: 64}  # in MB
 
+# The grace period is the time to start. Give a database more, such as 600.
 healthChecks:
   - {path: /starts.txt, intervalSeconds: 2, gracePeriodSeconds: 30}
 

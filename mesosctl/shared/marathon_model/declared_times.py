@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec
 from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS
-from mesosctl.shared.marathon_model.pod import PodHealthCheck
+from mesosctl.shared.marathon_model.app import AppHealthCheck
+from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.pod import Pod, PodHealthCheck
 
 _UNLIMITED_FAILURES_SECONDS = 300.0
 """The time to recover if `maxConsecutiveFailures` is 0. Without a limit, a broken instance could block its repair."""

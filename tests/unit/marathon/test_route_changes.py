@@ -1,0 +1,182 @@
+"""Releases that change ports, routes or VIPs, and the deadlines of versions that do not answer."""
+
+import pytest
+
+from mesosctl.runtime.marathon.api.names import _build_named_app
+from mesosctl.runtime.marathon.core.effects import ProbeResult
+from mesosctl.runtime.marathon.core.port_checks import map_ports
+from mesosctl.shared.marathon_model import parse_app
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.consequences import ClusterServices, compute_consequences
+from mesosctl.shared.marathon_model.ingress import IngressFacts
+from mesosctl.shared.marathon_model.names import VIP_DOMAIN
+from mesosctl.shared.marathon_model.succession import compute_interim_routes
+from tests.unit.marathon.release_site import OPEN, REFUSED, Site
+
+ROLLBACK = StartupCheck(rolls_back=True)
+OK, BROKEN = (ProbeResult(connected=True, status=status) for status in (200, 500))
+AUTH = f"shop:user:$1$salt${'x' * 22}"
+CHECK = {"path": "/", "intervalSeconds": 5}
+VOLUME = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 64}}]}
+
+
+def make_fields(ports="web", index=0, **labels):
+    return {
+        "portDefinitions": [{} if name == "-" else {"name": name} for name in ports.split()],
+        "labels": {f"HAPROXY_{index}_{name}": value for name, value in labels.items()},
+    }
+
+
+def make_app(fields):
+    return parse_app({"id": "/web", "cmd": "x", **fields})
+
+
+def start_site(answers=None, **fields):
+    site = Site(answers=answers, **make_fields(VHOST="a") | fields)
+    site.marathon.note_ingress()
+    return site
+
+
+def list_served(site):
+    """Return the commands of the tasks that are ready at each URL."""
+    table, served = site.marathon.routes, {}
+    for app in table.served.values():
+        for route in (table.make_live_route(app, one).route for one in app.exposure.routes):
+            ready = (site.marathon.find_instance(one.task) for one in route.upstreams if one.state == "ready")
+            served |= dict.fromkeys(IngressFacts().urls(route), " ".join(sorted(one.app.cmd for one in ready)))
+    return served
+
+
+@pytest.mark.parametrize(("over_capacity", "fewest"), [(1, 4), (0, 2)])
+def test_routes_switch_in_one_step(over_capacity, fewest):
+    site = start_site(instances=4, upgradeStrategy={"minimumHealthCapacity": 1, "maximumOverCapacity": over_capacity})
+    site.release(cmd="v2", **make_fields("admin web", 1, VHOST="b"))
+    seen = []
+    for _ in range(100):
+        ((url, commands),) = list_served(site).items()
+        seen.append((url, commands.split()))
+        site.run(0.5)
+
+    assert [url for url, _ in seen] == sorted(url for url, _ in seen)
+    assert {(url, *set(commands)) for url, commands in seen} == {("http://a/", "v1"), ("http://b/", "v2")}
+    assert min(len(commands) for _, commands in seen) == fewest
+    assert site.commands == ["v2"] * 4
+
+
+def test_an_election_does_not_undo_the_switch():
+    site = start_site()
+    site.release(cmd="v2", **make_fields(VHOST="b"))
+    site.run(8)
+    assert (site.commands, list_served(site)) == (["v1", "v2"], {"http://b/": "v2"})
+
+    site = site.fail_over()
+    for _ in range(20):
+        assert list(list_served(site)) == ["http://b/"]
+        site.run(0.5)
+
+
+def test_a_path_that_another_app_claims_moves_at_once():
+    site = start_site({"v2": REFUSED}, **make_fields(VHOST="a", PATH="/x /y /z"))
+    site.release(cmd="v2", **make_fields(VHOST="a", PATH="/x"))
+    site.put({"id": "/other", "cmd": "other", **make_fields(VHOST="a", PATH="/y")})
+    site.run(2)
+    assert list_served(site) == {"http://a/x": "v1", "http://a/y": "other", "http://a/z": "v1"}
+
+
+def test_a_further_host_name_needs_no_switch():
+    site = start_site()
+    site.release(cmd="v2", **make_fields(VHOST="a,b"))
+    assert list_served(site) == {"http://a/": "v1", "http://b/": "v1"}
+
+
+def test_a_renamed_vip_is_served_until_another_app_claims_it():
+    site = start_site(portDefinitions=[{"labels": {"VIP_0": "/old:80"}}])
+    site.release(cmd="v2", portDefinitions=[{"labels": {"VIP_0": "/new:80"}}])
+    for claimants, expected in [({}, {"new": 0, "old": 1}), ({f"old.{VIP_DOMAIN}": {"/other"}}, {"new": 0})]:
+        named = _build_named_app(site.marathon, site.marathon.apps["/web"], {}, claimants)
+        assert {vip.name: len(vip.upstreams) for vip in named.vips} == expected
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ({"GROUP": "external"}, {}, {"groups": ()}),
+        ({"GROUP": "external"}, {"GROUP": "internal"}, {"groups": ("internal",)}),
+        ({}, {"GROUP": "external"}, {"groups": ()}),
+        ({}, {"AUTH": AUTH}, {"auth": AUTH, "mode": "http"}),
+        ({"AUTH": AUTH}, {}, {"auth": AUTH}),
+    ],
+)
+def test_only_restrictions_apply_to_the_old_version(old, new, expected):
+    (route,) = compute_interim_routes(make_app(make_fields(**old)), make_app(make_fields("admin web", 1, **new)))
+    assert {name: getattr(route, name) for name in expected} == expected
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "required"),
+    [
+        (make_fields("web metrics"), make_fields("web debug"), (0,)),
+        (make_fields("web metrics"), make_fields("web stats", 1, GROUP="internal"), (0, 1)),
+        (make_fields("web"), make_fields("http"), (0,)),
+        (make_fields("-", VHOST="a"), make_fields("- -", 1, VHOST="a"), (1,)),
+        (make_fields("web", VHOST="a"), make_fields("web proxy", 1, VHOST="a"), (0, 1)),
+    ],
+)
+def test_a_port_must_open_if_it_takes_over_clients(old, new, required):
+    assert map_ports(tuple(range(len(old["portDefinitions"]))), make_app(old), make_app(new)) == required
+
+
+@pytest.mark.parametrize("has_election", [False, True])
+def test_a_version_that_only_accepts_connections_is_rolled_back(has_election):
+    site = start_site({"v1": OK, "v2": OPEN})
+    site.release(ROLLBACK, cmd="v2")
+    site.run(10)
+    site = site.fail_over() if has_election else site
+    site.run(50)
+    assert (site.routed, site.diagnosis.release.state) == (["v1"], "deploying")
+    site.run(40)
+    assert site.commands == ["v1"]
+    assert "answers no HTTP request" in site.diagnosis.release.reason
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "fields"),
+    [
+        (OK, BROKEN, {}),
+        (OPEN, OPEN, {}),
+        (OK, OPEN, make_fields(VHOST="a", BACKEND_PROTOCOL="grpc")),
+        (OK, OPEN, make_fields(MODE="tcp")),
+        (OK, OPEN, {"healthChecks": [{"protocol": "TCP"}]}),
+    ],
+)
+def test_no_other_answer_is_required(old, new, fields):
+    site = start_site({"v1": old, "v2": new})
+    site.release(ROLLBACK, cmd="v2", **fields)
+    site.run(30)
+    assert site.diagnosis.release.state == "succeeded"
+
+
+@pytest.mark.parametrize(("fields", "seconds"), [({}, 320), ({"gracePeriodSeconds": 30, "intervalSeconds": 2}, 47)])
+def test_a_failing_check_has_one_deadline_although_its_task_is_restarted(fields, seconds):
+    site = Site(answers={"v1": OK, "v2": BROKEN}, healthChecks=[CHECK | fields])
+    site.release(ROLLBACK, cmd="v2")
+    site.run(seconds - 2)
+    assert site.diagnosis.release.state == "deploying"
+    site.run(8)
+    assert site.commands == ["v1"]
+    assert "500" in site.diagnosis.release.reason
+
+
+@pytest.mark.parametrize(
+    ("old", "change", "expected"),
+    [
+        (make_fields(VHOST="a"), {}, "no health check"),
+        ({"container": VOLUME, "healthChecks": [CHECK]}, {}, "down for about 320 s"),
+        ({**make_fields(VHOST="a"), "healthChecks": [CHECK]}, make_fields(VHOST="b"), "the routes change once"),
+        (make_fields("web metrics"), make_fields("web debug"), "debug replaces metrics"),
+    ],
+)
+def test_the_plan_has_one_note(old, change, expected):
+    before, after = make_app(old), make_app({**old, **change, "cmd": "y"})
+    (note,) = compute_consequences(before, after, ClusterServices(IngressFacts())).notes
+    assert expected in note
