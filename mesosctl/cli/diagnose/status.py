@@ -39,6 +39,9 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
     reports full disks, stopped processes, a Python that was replaced, certificates that expire within 90 days, why a
     service keeps exiting, and jobs that miss their runs because a host is lost.
 
+    Hosts on which a service has the same state share a row, which shows their shortest uptime and the sum of their
+    clients. With --verbose, each host has its own rows.
+
     Exits with 0 if the cluster is healthy: every service is running and enabled, all ZooKeeper servers follow one
     leader, all agents are registered with the leading master, and the leading Marathon is connected to that master.
 

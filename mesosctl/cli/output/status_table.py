@@ -7,7 +7,10 @@ whole cluster. The summary has a line for each component, such as ZooKeeper or t
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import zip_longest
+from typing import NamedTuple
 
 import click
 
@@ -19,15 +22,16 @@ from mesosctl.cli.screen import echo, wrap_text
 from mesosctl.inspection.doctor import work_causes
 from mesosctl.inspection.status import control_machine
 from mesosctl.inspection.status.status import ClusterStatus
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, merge_problems
-from mesosctl.support.text import format_duration, host_list, plural
+from mesosctl.support.text import format_duration, host_list, host_ranges, plural
 from mesosctl.tasks.components import COMPONENTS, find_open_ports
-from mesosctl.tasks.status import Description, HostStatus, ServiceState
+from mesosctl.tasks.status import Description, HostStatus, RoleState, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
-_MODE_WIDTH = 12
+_HEADINGS = ("HOST", "SERVICE", "STATE", "ENABLED", "SINCE", "MODE", "CLIENTS", "")
+_HOST_COLUMN_WIDTH = 32
 _HOST_LIST_WIDTH = 60
 CAUSES_SHOWN_AS_DOWN = ("unreachable", "refused", "timeout", "connection-lost")
 """If a query of a host fails with one of these causes, the host is shown as down.
@@ -37,7 +41,7 @@ After any other failure, such as a missing password, the host may be perfectly w
 
 
 def show_status(cluster: Cluster, status: ClusterStatus, *, verbose: bool = False) -> None:
-    """Print the status of the cluster. With `verbose`, each host's failure is printed even if others resemble it.
+    """Print the status of the cluster. With `verbose`, each host is printed by itself even if others resemble it.
 
     The local inventory file may be so out of date that the status would mislead, for example if it lists the wrong
     hosts. In that case, print only a warning about the inventory.
@@ -46,7 +50,7 @@ def show_status(cluster: Cluster, status: ClusterStatus, *, verbose: bool = Fals
         _print_lines([*_format_out_of_date(status), f"status {cluster.name}: unknown"])
         return
 
-    _print_lines(_format_service_table(status.hosts))
+    _print_lines(_format_service_table(status.hosts, verbose=verbose))
     _print_lines(_format_host_problems(status.hosts, verbose=verbose))
     _print_lines(_format_summary(cluster, status))
     _print_lines(web_uis.format_tunnel_commands(cluster, status))
@@ -61,7 +65,7 @@ def show_started_cluster(cluster: Cluster, status: ClusterStatus, *, verbose: bo
         return
 
     if verbose:
-        _print_lines(_format_service_table(status.hosts))
+        _print_lines(_format_service_table(status.hosts, verbose=verbose))
     _print_lines(_format_host_problems(status.hosts, verbose=verbose))
     _print_lines(_format_summary(cluster, status))
     _print_lines(_format_conclusion(cluster, status))
@@ -95,64 +99,84 @@ def list_unprotected_ports(cluster: Cluster) -> list[int]:
     return [port.number for ports in find_open_ports(cluster).values() for port in ports]
 
 
-def _format_service_table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
-    """Yield the lines of the table, which has a row for each service on each host.
+class _RowKey(NamedTuple):
+    """What the hosts in one row of the table have in common."""
 
-    A host also gets a row if it could not be queried, or if it has no services.
-    """
-    # Each of the first two columns has a minimum width, and is followed by a gap of two spaces.
-    name_width = max(len("HOST"), *(len(host.host) for host in hosts)) + 2
-    service_names = [service.name for host in hosts for service in host.services]
-    service_width = max([12, *map(len, service_names)]) + 2
+    service: str
+    state: str
+    enabled: bool
+    mode: RoleState | None
+    restarts: int
 
-    headings = ("HOST", "SERVICE", "STATE", "ENABLED", "SINCE", "MODE", "CLIENTS")
-    widths = (name_width, service_width, 11, 9, 14, _MODE_WIDTH, len("CLIENTS"))
-    visible = choose_columns(headings, widths, optional=("CLIENTS", "SINCE", "ENABLED"))
+    @property
+    def is_ordinary(self) -> bool:
+        return self.state == "active" and self.enabled and not self.restarts and (self.mode is None or self.mode.works)
 
-    def format_row(cells: Sequence[str]) -> str:
-        # The padding is computed without the colour codes.
-        padded = (cells[column] + " " * (widths[column] - len(click.unstyle(cells[column]))) for column in visible)
-        return "".join(padded).rstrip()
 
-    yield format_row(headings)
+def _format_service_table(hosts: tuple[HostStatus, ...], *, verbose: bool) -> Iterator[str]:
+    """Yield the lines of the table. Unless `verbose`, the hosts on which a service has the same state share a row."""
+    batches = [(host,) for host in hosts] if verbose else [hosts]
+    rows = [_HEADINGS, *(row for batch in batches for row in _list_rows(batch))]
+
+    # Widths are computed without the colour codes. The last cell of a row is a remark, which has no column.
+    columns = zip_longest(*(row[:-1] for row in rows), fillvalue="")
+    widths = [max(len(click.unstyle(cell)) for cell in column) + 2 for column in columns]
+    visible = choose_columns(_HEADINGS[:-1], widths, optional=("CLIENTS", "SINCE", "ENABLED"))
+
+    for *cells, remark in rows:
+        padded = [cell + " " * (width - len(click.unstyle(cell))) for cell, width in zip(cells, widths, strict=False)]
+        yield ("".join(padded[column] for column in visible if column < len(padded)) + remark).rstrip()
+    yield from format_hidden_columns(_HEADINGS[:-1], visible)
+
+
+def _list_rows(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, ...]]:
+    """Yield the rows of the services, then those of the hosts that have no service or could not be queried."""
+    for component in COMPONENTS:
+        groups: dict[_RowKey, list[tuple[HostStatus, ServiceState]]] = {}
+        for host in hosts:
+            standing = host.standings.get(component.role)
+            mode = standing.state if standing else None
+            for service in host.services:
+                if service.name == component.service:
+                    key = _RowKey(service.name, service.state, service.enabled, mode, service.restarts)
+                    groups.setdefault(key, []).append((host, service))
+        for key, members in groups.items():
+            yield from _format_group(key, members, component.role)
+
+    if without_services := [host.host for host in hosts if not host.services and not host.failure]:
+        yield host_list(without_services, _HOST_COLUMN_WIDTH), "-", "up"
     for host in hosts:
-        for service in host.services:
-            state = click.style(service.state, fg="green" if service.state == "active" else "red")
-            enabled = "yes" if service.enabled else click.style("no", fg="red")
-            since = "-" if service.seconds is None else format_duration(service.seconds)
-            cells = (host.host, service.name, state, enabled, since, *_format_mode(host, service.name))
-            yield format_row(cells) + _format_restarts(service)
-
         if host.failure:
-            state = (
-                click.style("down", fg="red")
-                if host.failure.cause in CAUSES_SHOWN_AS_DOWN
-                else click.style("unknown", fg="yellow")
-            )
-            yield f"{host.host:<{name_width}}{'':<{service_width}}{state}: {host.failure.cause}"
-        elif not host.services:
-            yield f"{host.host:<{name_width}}{'-':<{service_width}}up"
-
-    yield from format_hidden_columns(headings, visible)
+            is_down = host.failure.cause in CAUSES_SHOWN_AS_DOWN
+            state = click.style("down", fg="red") if is_down else click.style("unknown", fg="yellow")
+            yield host.host, "", f"{state}: {host.failure.cause}"
 
 
-def _format_restarts(service: ServiceState) -> str:
-    return f"  {plural(service.restarts, 'restart')} by systemd" if service.restarts else ""
+def _format_group(
+    key: _RowKey, members: Sequence[tuple[HostStatus, ServiceState]], role: Role
+) -> Iterator[tuple[str, ...]]:
+    """Yield the row of equal hosts, with their shortest uptime and all their clients.
 
+    Only a list of ordinary hosts is shortened. Any other list continues in further rows.
+    """
+    names = [host.host for host, _ in members]
+    listing = host_list(names, _HOST_COLUMN_WIDTH) if key.is_ordinary else ", ".join(host_ranges(names))
+    first_line, *more_lines = textwrap.wrap(listing, _HOST_COLUMN_WIDTH, break_long_words=False, break_on_hyphens=False)
 
-def _format_mode(host: HostStatus, service: str) -> tuple[str, str]:
-    """Return the last columns of a service's row: its mode, such as `leader`, and ZooKeeper's number of clients."""
-    # Each service reports its own state, with a word such as "leader". `host.standings` has these reports, keyed by
-    # role, such as "master". So look up the role of this service in `COMPONENTS` first.
-    reports = (host.standings.get(component.role) for component in COMPONENTS if component.service == service)
-    report = next(reports, None)
-    if not report:
-        return "", ""
-
-    state = report.state
-    clients = str(report.connections) if isinstance(report, ZooKeeperMember) else ""
-    mode = state if state.works else click.style(state, fg="red")
-    return mode, clients
+    uptimes = [service.seconds for _, service in members if service.seconds is not None]
+    standings = (host.standings.get(role) for host, _ in members)
+    clients = [standing.connections for standing in standings if isinstance(standing, ZooKeeperMember)]
+    yield (
+        first_line,
+        key.service,
+        click.style(key.state, fg="green" if key.state == "active" else "red"),
+        "yes" if key.enabled else click.style("no", fg="red"),
+        format_duration(min(uptimes)) if uptimes else "-",
+        click.style(key.mode, fg="red") if key.mode and not key.mode.works else key.mode or "",
+        str(sum(clients)) if clients else "",
+        f"{plural(key.restarts, 'restart')} by systemd" if key.restarts else "",
+    )
+    yield from ((line, "") for line in more_lines)
 
 
 def _format_host_problems(hosts: tuple[HostStatus, ...], *, verbose: bool) -> Iterator[str]:

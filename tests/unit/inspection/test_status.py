@@ -410,3 +410,36 @@ def test_the_verdict_says_if_it_leaves_hosts_out(asked: int, verdict: str, capsy
     hosts = tuple(HostStatus(host=host.name) for host in CLUSTER.hosts[:asked])
     status_table.show_status(CLUSTER, ClusterStatus(hosts=hosts))
     assert capsys.readouterr().out.splitlines()[-1] == f"status c: {verdict}"
+
+
+def make_agents(names: list[str], **changes: object) -> tuple[HostStatus, ...]:
+    service = replace(ServiceState(name="mesos-agent", state="active", enabled=True), **changes)
+    standings = {Role.AGENT: AgentState(registered=True)}
+    return tuple(
+        HostStatus(host=name, services=(replace(service, seconds=5 + number, pid=number),), standings=standings)
+        for number, name in enumerate(names)
+    )
+
+
+def print_table(hosts: tuple[HostStatus, ...], capsys: pytest.CaptureFixture[str], verbose: bool = False) -> list[str]:
+    status_table.show_status(CLUSTER, ClusterStatus(hosts=hosts), verbose=verbose)
+    return [" ".join(line.split()) for line in capsys.readouterr().out.partition("\n\n")[0].splitlines()[1:]]
+
+
+@pytest.mark.parametrize(("pattern", "listed"), [("a{}", "a0-a599"), ("rack-{}0-node", "rack-00-node … (600 hosts)")])
+def test_equal_hosts_share_a_row(pattern: str, listed: str, capsys: pytest.CaptureFixture[str]) -> None:
+    hosts = make_agents([pattern.format(number) for number in range(600)])
+    assert print_table(hosts, capsys) == [f"{listed} mesos-agent active yes 5 s registered"]
+    assert len(print_table(hosts, capsys, verbose=True)) == 600
+
+
+@pytest.mark.parametrize("difference", [{"state": "failed"}, {"enabled": False}, {"restarts": 1}])
+def test_every_host_that_differs_is_listed(difference: dict[str, object], capsys: pytest.CaptureFixture[str]) -> None:
+    odd = [f"rack-{number}0-node" for number in range(20)]
+    down = HostStatus(host="lost", failure=HostFailure(cause="timeout", message="no answer"))
+    first, *others, last = print_table(
+        (*make_agents(["a1", "a2", "a3"]), down, *make_agents(odd, **difference)), capsys
+    )
+    assert first.startswith("a1-a3 mesos-agent active yes")
+    assert set(odd) <= set(" ".join(others).replace(",", "").split())
+    assert last == "lost down: timeout"
