@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import ipaddress
+import itertools
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -41,6 +42,8 @@ _RETRY_SECONDS = 0.3
 _LOOKUP_TIMEOUT_SECONDS = 2
 _LOOPBACK_CHECK_SECONDS = 0.5
 """How often to check whether a task on this host has opened its port at a loopback address."""
+_ROUNDS_PER_SETTLED_CHECK = 20
+"""Once all those tasks listen, only one of this many checks is made. A task seldom moves to another address."""
 _PARALLEL_LOOKUPS = 4
 """How many DNS lookups run at once.
 
@@ -85,6 +88,8 @@ class MarathonRoutes(NamedTuple):
     """
     loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
     """The upstreams that were given a loopback address because they listen nowhere else, by `route_key`."""
+    awaits_listener: bool = False
+    """Whether a task on this host has yet to open its port."""
     notice: StopNotice | None = None
     """The tasks that wait to be stopped. None if the routes come from disk, or from a Marathon before 0.8."""
 
@@ -123,12 +128,15 @@ class RouteFeed(MarathonFollower):
         Polling is necessary. Marathon publishes a task without a health check before the task has opened its port, and
         no event reports the opening.
         """
-        while True:
+        for round_number in itertools.count(1):
             await asyncio.sleep(_LOOPBACK_CHECK_SECONDS)
+            if not self.latest.awaits_listener and round_number % _ROUNDS_PER_SETTLED_CHECK:
+                continue
+
             resolved = self._before_loopback
             redirected = await _redirect_loopback_tasks(resolved)
             is_still_current = resolved is self._before_loopback
-            if is_still_current and redirected.loopback_only != self.latest.loopback_only:
+            if is_still_current and redirected != self.latest:
                 self.latest = redirected
                 self._changed.set()
 
@@ -225,7 +233,9 @@ async def _redirect_loopback_tasks(resolved: MarathonRoutes) -> MarathonRoutes:
     listening = await asyncio.to_thread(listeners.listening_addresses)
     loopback_only = find_loopback_only(resolved.routes, resolved.local_tasks, listening)
     routes = [redirect_upstreams(route, loopback_only) for route in resolved.routes]
-    return resolved._replace(routes=routes, loopback_only=loopback_only)
+    ports = {upstream.port for route in routes for upstream in route.upstreams if upstream.task in resolved.local_tasks}
+    closed_ports = ports - {port for _, port in listening}
+    return resolved._replace(routes=routes, loopback_only=loopback_only, awaits_listener=bool(closed_ports))
 
 
 def _decode_routes(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:

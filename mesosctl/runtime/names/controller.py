@@ -35,6 +35,7 @@ from mesosctl.runtime.balancing.programs import notify_systemd
 from mesosctl.runtime.balancing.state_files import FRESH_ANSWER_SECONDS, STATUS_FILE, StatusWriter
 from mesosctl.runtime.balancing.units import choose_supervisor
 from mesosctl.runtime.names import namespaces, published, records, resolv_conf, unbound
+from mesosctl.runtime.names.change_watch import watch_for_change
 from mesosctl.runtime.names.dead_connections import DeadConnections
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
@@ -52,7 +53,10 @@ from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrou
 log = logging.getLogger(__name__)
 
 _FAILURES = (UnboundError, HaproxyError, OSError, msgspec.MsgspecError)
-_FILE_POLL_SECONDS = 0.25
+_FILE_POLL_SECONDS = 0.15
+"""The pause after each look at the files and programs, in case the kernel reports changes without end."""
+_SETTLE_SECONDS = 0.1
+"""The kernel reports the beginning of a change, when a rewritten file is still empty."""
 _HEALTH_CHECK_SECONDS = 2.0
 _TASK_CHECK_SECONDS = 6.0
 _replace = msgspec.structs.replace
@@ -70,6 +74,8 @@ class NamesController:
         Path(settings.run_dir).mkdir(parents=True, exist_ok=True)
 
         self._changed = asyncio.Event()
+        self._look_again = asyncio.Event()
+        """Wakes up `_watch_files_and_programs`."""
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
         """Polls Marathon. `_feed.known` has the latest apps and leaders, and the addresses of hosts and VIPs."""
@@ -179,6 +185,7 @@ class NamesController:
             async with self._updating:
                 self._changed.clear()
                 await self._update()
+            self._look_again.set()  # the update may have started a program
 
     async def _update(self) -> None:
         """Apply the current apps to HAProxy and unbound, and write the status file.
@@ -281,16 +288,20 @@ class NamesController:
         """Reload the settings and the host's DNS files when they change, and update a program that has restarted."""
         previous_identities: list[_FileIdentity | None] = []
         while True:
-            # A failed update is retried by `_monitor_health`, less often.
-            has_exited = self._unbound.has_exited or self._balancer.has_exited
-            if has_exited and not self._last_errors[NamesTrouble.UPDATE]:
-                self._changed.set()
-
             files = (str(self._settings_file), self._settings.resolv_conf, *resolv_conf.UPLINK_FILES)
-            if (identities := list(map(_get_file_identity, files))) != previous_identities:
-                previous_identities = identities
-                await self._reload_files()
-            await asyncio.sleep(_FILE_POLL_SECONDS)
+            self._look_again.clear()
+            with watch_for_change(self._look_again, files, filter(None, (self._unbound.pid, self._balancer.pid))):
+                # A failed update is retried by `_monitor_health`, less often.
+                has_exited = self._unbound.has_exited or self._balancer.has_exited
+                if has_exited and not self._last_errors[NamesTrouble.UPDATE]:
+                    self._changed.set()
+
+                if (identities := list(map(_get_file_identity, files))) != previous_identities:
+                    previous_identities = identities
+                    await self._reload_files()
+                await asyncio.sleep(_FILE_POLL_SECONDS)
+                await self._look_again.wait()
+            await asyncio.sleep(_SETTLE_SECONDS)
 
     async def _reload_files(self) -> None:
         """Read the host's DNS configuration and the settings again, and apply them. Keep any error for the status
@@ -316,7 +327,7 @@ class NamesController:
         """Periodically probe the network, save the known names, retry failed updates, and write the status file."""
         while True:
             await self._network.check_and_repair(self._host_dns.bridge_networks, has_vips=self._balancer.has_vips)
-            # Reload even if no file has changed, because the reload also picks up changes of Docker's networks.
+            # This reload picks up what the kernel does not report, such as changes of Docker's networks.
             await self._reload_files()
             await self._save_known_names()
             if self._last_errors[NamesTrouble.UPDATE] or self._feed.unresolved:

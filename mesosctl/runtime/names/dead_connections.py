@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
+import itertools
 import logging
 import os
 import re
@@ -23,6 +24,9 @@ log = logging.getLogger(__name__)
 
 SILENCE_SECONDS = 24.0
 _POLL_SECONDS = 3.0
+_ROUNDS_PER_READING = 20
+"""The sockets are read at least this often, because a packet that cannot even be sent may not be counted."""
+_RETRY_COUNTERS = ("RetransSegs", "TCPRetransFail", "TCPWinProbe")
 # With fewer unanswered packets in a row than these, the network may merely be losing some.
 _MIN_RETRANSMISSIONS = 4
 _MIN_PROBES = 2
@@ -50,8 +54,14 @@ class DeadConnections:
         self._silences: dict[str, _Silence] = {}
 
     async def watch(self) -> None:
-        while True:
+        retries: list[str] = []
+        for round_number in itertools.count():
             await asyncio.sleep(_POLL_SECONDS)
+            # To list even a few sockets, the kernel walks a large hash table, which takes about 10 ms.
+            previous_retries, retries = retries, _read_retry_counters()
+            if retries == previous_retries and not self._silences and round_number % _ROUNDS_PER_READING:
+                continue
+
             table = await asyncio.to_thread(_read_socket_table)
             if sockets := self.find_dead_sockets(table, time.monotonic()):
                 await self._close_sessions(sockets)
@@ -101,6 +111,15 @@ def _reset_socket(pid: int, descriptor: int, sockets: Collection[str]) -> bool:
             is_still_dead = f"socket:[{os.fstat(copy).st_ino}]" in sockets
             return not is_still_dead or libc.connect(copy, no_address, len(no_address)) == 0
     return False
+
+
+def _read_retry_counters() -> list[str]:
+    """Return how many TCP packets this host has repeated, and how many window probes it has sent."""
+    text = "".join(Path("/proc/thread-self/net", name).read_text() for name in ("snmp", "netstat"))
+    # Each line of names is followed by a line of values.
+    lines = [line for line in text.splitlines() if line.startswith("Tcp")]
+    counters = zip(" ".join(lines[::2]).split(), " ".join(lines[1::2]).split(), strict=False)
+    return [value for name, value in counters if name in _RETRY_COUNTERS]
 
 
 def _read_socket_table() -> str:

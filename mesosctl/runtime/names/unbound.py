@@ -123,6 +123,10 @@ class Unbound:
         """Whether unbound is known to have exactly `_records`. False before the start and after a failed update."""
 
     @property
+    def pid(self) -> int | None:
+        return self._program.pid
+
+    @property
     def has_exited(self) -> bool:
         return self._program.has_exited
 

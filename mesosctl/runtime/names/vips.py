@@ -151,6 +151,10 @@ class VipBalancer(Haproxy):
         return self._backends.values()
 
     @property
+    def pid(self) -> int | None:
+        return self._program.pid
+
+    @property
     def has_vips(self) -> bool:
         return bool(self._backends)
 
