@@ -24,6 +24,7 @@ import yaml
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind, Lab
+from mesosctl.support.text import plural
 from tests.bench import far_link
 from tests.bench.measure import measure
 
@@ -54,6 +55,12 @@ class Spent:
         return Spent(self.wall + other.wall, self.client_cpu + other.client_cpu, self.hosts_cpu + other.hosts_cpu)
 
 
+class CommandFailed(RuntimeError):
+    def __init__(self, message: str, spent: Spent) -> None:
+        super().__init__(message)
+        self.spent = spent
+
+
 @dataclass
 class Row:
     """One sample a round, and the floor of that round."""
@@ -79,7 +86,7 @@ class Operator:
 
     def __init__(self, hosts: Lab, folder: Path, checkout: Path, round_trip: float = 0) -> None:
         """`round_trip`: seconds between this machine and the hosts. They stay close to each other."""
-        self.lab = hosts
+        self.lab, self.folder = hosts, folder
         link = shlex.join([sys.executable, "-I", "-S", far_link.__file__])
         self._proxy = f"ProxyCommand={link} %h %p {round_trip}" if round_trip else "ProxyCommand=none"
         self._ssh_config = folder / "ssh_config"
@@ -122,15 +129,20 @@ class Operator:
         return self.run(["sh", "-c", f"{script}for pid in $pids; do wait $pid || exit; done"])
 
     def run(self, command: Sequence[str]) -> Spent:
-        """Raises RuntimeError if the command fails. So does a `plan` with changes, and a `status` that is not green."""
+        """Raises CommandFailed, also for a `plan` with changes, and for a `status` that is not green."""
         before = self._hosts_cpu()
         sample = measure(command, self._log, timeout=TIMEOUT, env=self._environment)
+        spent = Spent(wall=sample.wall, client_cpu=sample.cpu, hosts_cpu=self._hosts_cpu() - before)
         if sample.status:
-            raise RuntimeError(f"{shlex.join(command)} exited with {sample.status}:\n{self._log.read_text()[-3000:]}")
-        return Spent(wall=sample.wall, client_cpu=sample.cpu, hosts_cpu=self._hosts_cpu() - before)
+            output = self._log.read_text()[-3000:]
+            raise CommandFailed(f"{shlex.join(command)} exited with {sample.status}:\n{output}", spent)
+        return spent
 
     def _hosts_cpu(self) -> float:
-        return sum(_cpu_seconds(Path(f"/proc/{pid}/root/sys/fs/cgroup")) for pid in self._inits)
+        return sum(self.read_cpu_by_host())
+
+    def read_cpu_by_host(self) -> list[float]:
+        return [_cpu_seconds(Path(f"/proc/{pid}/root/sys/fs/cgroup")) for pid in self._inits]
 
 
 def _cpu_seconds(groups: Path) -> float:
@@ -152,7 +164,7 @@ def new_hosts(count: int, kind: ImageKind, checkout: Path, round_trip: float = 0
 
 def first_run(count: int, rounds: int, checkout: Path) -> Row:
     """Bare hosts, beside a script that installs the packages that mesosctl has installed on each."""
-    row = Row(f"{count} bare hosts, `bootstrap` and `start-cluster`", "only the packages", FIRST_GOAL)
+    row = Row(f"{plural(count, 'bare host')}, `bootstrap` and `start-cluster`", "only the packages", FIRST_GOAL)
     for _ in range(rounds):
         with new_hosts(count, ImageKind.PLAIN, checkout) as operator:
             sample = operator.set_up(count)
@@ -244,7 +256,7 @@ def _options(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.bench.cluster", description=__doc__)
     parser.add_argument("--rows", nargs="+", choices=GROUPS, default=GROUPS)
     parser.add_argument("--hosts", type=int, default=20, help="size of the running cluster (default: 20)")
-    parser.add_argument("--bare-hosts", type=int, default=3, help="hosts of the first run (default: 3)")
+    parser.add_argument("--bare-hosts", type=int, nargs="+", default=[1, 3], help="sizes of first (default: 1 3)")
     parser.add_argument("--rounds", type=int, default=3, help="samples of unchanged and add (default: 3)")
     parser.add_argument("--labs", type=int, help="samples of start and first, each on new hosts (default: --rounds)")
     parser.add_argument("--round-trip", type=float, default=0, metavar="MS", help="to the hosts of unchanged and start")
@@ -268,7 +280,7 @@ def _rows(options: argparse.Namespace, checkout: Path) -> Iterator[Row]:
     if "add" in options.rows:
         yield one_more_agent(options.hosts, options.rounds, checkout)
     if "first" in options.rows:
-        yield first_run(options.bare_hosts, options.labs, checkout)
+        yield from (first_run(count, options.labs, checkout) for count in options.bare_hosts)
 
 
 @contextmanager

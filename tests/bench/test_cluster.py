@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import cluster
+from tests.bench import cluster, per_host
 from tests.bench.cluster import Row, Spent
 
 pytestmark = pytest.mark.slow
@@ -28,3 +28,8 @@ def test_every_row_has_a_sample_and_a_floor(tmp_path: Path) -> None:
     rows = json.loads(samples.read_text())
     assert [(len(row["samples"]), len(row["floors"])) for row in rows] == [(1, 1)] * 10
     assert all(row["samples"][0]["hosts_cpu"] > 0 for row in rows)
+
+
+def test_the_cost_for_each_host_leaves_out_the_idle_cost() -> None:
+    cost = per_host.Cost(wall=10, client=1, hosts=[3, 3, 3, 1, 2]).subtract_idle([0.1, 0.1, 0.1, 0.05, 0.05])
+    assert per_host.format_row("work", cost) == "| 5 | work | 10.0 | 200 | 1200 | 1000 |"
