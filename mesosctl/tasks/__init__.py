@@ -12,6 +12,7 @@ This package contains:
     data about the services  component.py, components.py, ports.py, memory.py, status.py, sections/ (inventory keys)
     queries before an edit   installed.py
     the wording of plans     purposes.py
+    the order in a stage     order.py
     helpers                  common/, and optional_roles.py, which drops the roles that a host cannot run
 """
 
@@ -169,11 +170,11 @@ def resources_of_component(name: str, cluster: Cluster, host: Host, facts: Facts
 def resources_of(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return all resources of a stage on a host, in the order in which they are applied. Each has a `purpose`."""
     # Imported here because commands that only list the stages must start quickly.
-    from mesosctl.resources.file_command import FileCommand
     from mesosctl.resources.purposes import with_purpose
+    from mesosctl.tasks.order import goes_first
     from mesosctl.tasks.purposes import PURPOSE_BY_COMPONENT
 
     resources: list[Resource] = []
     for name in stage.components:
         resources += with_purpose(PURPOSE_BY_COMPONENT[name], resources_of_component(name, cluster, host, facts))
-    return sorted(resources, key=lambda item: not (isinstance(item, FileCommand) and item.goes_first))
+    return sorted(resources, key=lambda item: not goes_first(item, facts))

@@ -29,13 +29,15 @@ name_exits() { late="the service keeps exiting" cause=keeps-ending; }
 # may_listen PORT: fails only if it is clear that nothing listens there. 0 stands for an unknown port.
 may_listen() { [ "$1" = 0 ] || [ -n "$(ss -Hltn "sport = :$1" 2>/dev/null || echo unknown)" ]; }
 
-# gets_ready COMMAND PORT WAITED: whether the command succeeds within two seconds. Its processes take CPU time from the
-# starting service, so it runs only when the port is open, and less often as the seconds in WAITED grow.
+# gets_ready COMMAND PORT WAITED: whether the command succeeds within two to five seconds. Its processes take CPU time
+# from the starting service, so it runs only when the port is open, and less often as the seconds in WAITED grow.
 gets_ready() {
 	case $3 in
 	[01]) _pauses="0.25 0.25 0.25 0.25 0.5 0.5" ;;
 	[23]) _pauses="0.5 0.5 0.5 0.5" ;;
-	*) _pauses="1 1" ;;
+	?) _pauses="1 1" ;;
+	1?) _pauses=3 ;;
+	*) _pauses=5 ;;
 	esac
 	for _pause in $_pauses; do
 		sleep "$_pause"
@@ -93,11 +95,25 @@ stays_up() {
 	done
 }
 
-# is_untouched NAME: whether a unit was enabled here, which loaded it, and has since got neither a start, a change nor a
-# drop-in. Its first start needs no reload, which would cost half as much as the start itself.
+# has_drop_ins NAME: systemd does not notice a first drop-in by itself, so NeedDaemonReload is not enough for such a unit.
+has_drop_ins() { [ -d "/etc/systemd/system/$1.service.d" ] || [ -d "/run/systemd/system/$1.service.d" ]; }
+
+# is_untouched NAME: whether a unit was enabled here, systemd knows that, and the unit has since got neither a start, a
+# change nor a drop-in. Its first start needs no reload, which would cost half as much as the start itself.
 is_untouched() {
-	recorded "enabled $1" && ! recorded "started $1" && ! may_restart "$1" 0 &&
-		[ ! -d "/etc/systemd/system/$1.service.d" ] && [ ! -d "/run/systemd/system/$1.service.d" ]
+	recorded "enabled $1" && ! recorded "started $1" && ! may_restart "$1" 0 && ! has_drop_ins "$1" &&
+		[ "$(systemctl show -p WantedBy "$1.service")" != WantedBy= ]
+}
+
+# enable_service MANAGER NAME: `systemctl enable` reloads all units. Services that stay stopped share one reload instead,
+# at the first start. With --no-reload, newer releases of systemd would call every unit outdated until then.
+enable_service() {
+	if [ "$1" != systemd ] || [ -n "$stale$active$_do" ] || has_drop_ins "$2"; then control "$1" enable "$2"; return; fi
+	SYSTEMD_OFFLINE=1 timeout "$limit" systemctl enable "$2.service" || return
+
+	# systemd keeps the old state of a unit that another one refers to.
+	unit "$2" "$1"
+	[ -n "$enabled" ] || systemctl daemon-reload
 }
 
 # was_started_by_package NAME: whether a unit has come up since this program began to install packages, as on Debian.
@@ -111,10 +127,8 @@ apply_service() {
 	[ -z "$_what" ] || say "$1" begin
 	if [ -n "$_enable" ]; then
 		record "enabled $2" || unwritten "$1" $S/manifest
-		# systemctl also reloads the units for that
-		_out=$(control "$3" enable "$2" 2>&1) || fail "$1" "cannot enable" "$_out"
+		_out=$(enable_service "$3" "$2" 2>&1) || fail "$1" "cannot enable" "$_out"
 	elif [ "$3" = systemd ] && [ -n "$stale$_do" ] && ! { [ "$stale$_do" = start ] && is_untouched "$2"; }; then
-		# systemd does not notice a first drop-in by itself, so NeedDaemonReload is not enough
 		systemctl daemon-reload
 	fi
 	# what did not do its work before a restart that only a change makes need not do it after, if others are missing

@@ -35,6 +35,8 @@ Another program may have installed that library, so the timer is left alone if i
 """
 _MASKED = "[ -L /run/systemd/system/unbound.service ]"
 """A shell test of whether unbound's unit is masked until the next reboot."""
+_EDIT_LINKS = "SYSTEMD_OFFLINE=1 systemctl"
+"""systemctl without daemon-reloads. `--no-reload` would leave the two that Debian makes for a unit's init script."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -85,8 +87,8 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
         Command(
             name="unbound kept from starting at its installation",
             check=f"[ -x /usr/sbin/unbound ] || {_MASKED}",
-            apply=f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || systemctl mask --runtime {_TIMER}; }} && "
-            f"systemctl mask --runtime {_PACKAGE_UNITS}",
+            apply=f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || {_EDIT_LINKS} mask --runtime {_TIMER}; }} "
+            f"&& {_EDIT_LINKS} mask --runtime {_PACKAGE_UNITS}",
         ),
         Packages(names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster)),
         # Unmask and disable the units. The timer is included only if the first command has masked it.
@@ -96,8 +98,9 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
             f"{{ ! starts_at_boot unbound || find_site_unit {facts.package_manager} unbound; }}; }}",
             apply=f"units={sh(_PACKAGE_UNITS)}; "
             f'[ ! -L /run/systemd/system/{_TIMER} ] || units="$units {_TIMER}"; '
-            "systemctl unmask --runtime $units && "
-            'for unit in $units; do systemctl disable --now "$unit" 2>/dev/null || :; done',
+            f"{_EDIT_LINKS} unmask --runtime $units && "
+            f'for unit in $units; do {_EDIT_LINKS} disable "$unit" 2>/dev/null || :; done && '
+            "systemctl daemon-reload && { systemctl stop $units 2>/dev/null || :; }",
         ),
     ]
 
@@ -115,6 +118,6 @@ def _install_haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> 
             name=f"haproxy disabled in favour of {INGRESS.service}",
             check="! recorded 'package haproxy' || ! starts_at_boot haproxy || "
             f"find_site_unit {facts.package_manager} haproxy",
-            apply="systemctl disable --now haproxy",
+            apply=f"systemctl stop haproxy && {_EDIT_LINKS} disable haproxy && systemctl daemon-reload",
         ),
     ]

@@ -45,7 +45,7 @@ def count_probes(*, listens_at: int, ready_at: int) -> Counter[str]:
         . "$1/changes/services.sh"
         quarters=0
         sleep() {{
-            case $1 in 0.25) set -- x ;; 0.5) set -- x x ;; 1) set -- x x x x ;; *) exit 1 ;; esac
+            case $1 in 0.25) set -- x ;; 0.5) set -- x x ;; *) set -- $(seq $(($1 * 4))) ;; esac
             for _; do echo quarter; quarters=$((quarters + 1)); done
         }}
         date() {{ echo $((quarters / 4)); }}
@@ -63,4 +63,10 @@ def test_a_slow_start_is_probed_rarely():
 
 
 def test_a_service_at_another_port_is_still_found_ready():
-    assert count_probes(listens_at=999, ready_at=1)["quarter"] == 48
+    assert count_probes(listens_at=999, ready_at=1)["quarter"] == 52
+
+
+def test_an_agent_that_waits_long_for_its_master_is_probed_every_five_seconds():
+    """Each round also asks the masters, and all waiting agents do that."""
+    after_one_minute, after_two = (count_probes(listens_at=0, ready_at=seconds)["probe"] for seconds in (60, 120))
+    assert after_two - after_one_minute == 12
