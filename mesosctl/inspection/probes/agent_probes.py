@@ -189,18 +189,19 @@ def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], 
         return AgentProbe(name, verdict, task.failure or task.skipped)
 
     instance = Instance(task=task.id, state="TASK_RUNNING", host=name, ports=(task.port,), agent=task.agent_id)
-    deadline = time.monotonic() + LOG_SECONDS
+    began = time.monotonic()
     with closing(connect(endpoints.build_service_url(cluster, task.host, Role.AGENT))) as server:
         files = SandboxFiles(server, instance)
         try:
-            while time.monotonic() < deadline:
+            while (waited := time.monotonic() - began) < LOG_SECONDS:
                 output = files.read_file("stdout", 0, _LOG_BYTES).data.decode(errors="replace")
                 for line in output.split("\n")[:-1]:
                     if line == _LISTENING:
                         return None
                     if line.startswith(_IDLE):
                         return AgentProbe(name, ProbeVerdict.NOT_PROBED, line.removeprefix(_IDLE))
-                time.sleep(0.05)
+                # The requests for all agents pass through the leading master's host.
+                time.sleep(min(0.05 + waited / 2, 1))
         except MesosctlError as error:
             if is_refused_login(error):
                 return AgentProbe(name, ProbeVerdict.NOT_PROBED, error.what)
