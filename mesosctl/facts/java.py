@@ -19,8 +19,8 @@ class JavaFacts:
     """Such as 1.8.0_392 or 17.0.21. It is "" if Java was not started, or has failed with ZooKeeper's options."""
     replaceable: str = ""
     """The program that /usr/bin/java leads to, if the installation of another Java may change that link."""
-    is_alternative: bool = False
-    """Whether `update-alternatives` knows that program."""
+    alternatives: tuple[tuple[str, str], ...] = ()
+    """If `update-alternatives` knows that program, the name and target of each command that may change with it."""
     zookeeper_home: str = ""
     """JAVA_HOME in ZooKeeper's java.env."""
 
@@ -47,6 +47,6 @@ def read(answer: PrintedValues) -> JavaFacts:
         path=answer.first("java_path"),
         version=answer.first("java_version"),
         replaceable=answer.first("java_replaceable"),
-        is_alternative=bool(answer.first("java_alternative")),
+        alternatives=tuple(answer.pairs("java_alternative")),
         zookeeper_home=answer.first("java_home"),
     )

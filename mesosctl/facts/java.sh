@@ -15,7 +15,12 @@ if [ -n "$java_service" ] && locate java; then
 			[ ! -f $_file ] || read -r _mode <$_file
 		done
 		if [ "$_mode" = auto ]; then
-			note java_replaceable "$(readlink /etc/alternatives/java)" && note java_alternative 1
+			note java_replaceable "$(readlink /etc/alternatives/java)"
+			for _name in java keytool rmiregistry; do
+				# Otherwise the command follows `java`.
+				[ $_name = java ] || [ -f /var/lib/dpkg/alternatives/$_name ] || continue
+				note java_alternative "$_name $(readlink /etc/alternatives/$_name)"
+			done
 		elif [ -z "$_mode" ] && [ -L /usr/bin/java ]; then
 			note java_replaceable "$(readlink -f /usr/bin/java)"
 		fi

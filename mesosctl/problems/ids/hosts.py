@@ -159,8 +159,8 @@ IDS = (
         IdKind.REFUSAL,
         "package-held",
         meaning="The installation would fail, because it must install, upgrade or remove a package that is on hold.",
-        advice="Release the package with `apt-mark unhold`, or change `docker.source` or `java.package`. mesosctl "
-        "never overrides a hold, not even with `--accept package-held`.",
+        advice="Release the package with `apt-mark unhold`, or change `docker.source` or `java.package`. If the "
+        "host's package lists are old, `apt-get update` may be enough.",
     ),
     declare(
         IdKind.REFUSAL,

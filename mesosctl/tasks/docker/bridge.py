@@ -6,8 +6,8 @@ for which the host has a route. Newer versions avoid only directly connected net
 host off from anything in 172.17.0.0/16 that lies behind the default gateway.
 
 Before Docker starts, this module predicts its choice from the `Facts`. That choice may hide a "needed address": another
-host of the cluster, a proxy or a name server. If so, the module chooses a different network, which becomes
-the `bip` (bridge IP) in daemon.json.
+host of the cluster, a proxy or a name server. On a new agent, the host's static routes count too. If so, the module
+chooses a different network, which becomes the `bip` (bridge IP) in daemon.json.
 """
 
 from __future__ import annotations
@@ -81,7 +81,18 @@ def find_hidden_addresses(cluster: Cluster, host: Host, facts: Facts) -> dict[IP
         for address, name in needed_addresses.items():
             if address in network and not any(address in subnet for subnet in narrower):
                 hidden_by.setdefault(network, []).append(name)
+        if network not in hidden_by and _can_avoid_routes(cluster, host, facts):
+            for route in (route for route in routes if route.network.overlaps(network)):
+                hidden_by.setdefault(network, []).append(f"the route to {route.network}")
     return hidden_by
+
+
+def _can_avoid_routes(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Return whether nobody has chosen a network for a new agent's bridge yet, and there is one without any route."""
+    is_new = not facts.docker_engine.running and "mesos-agent" not in facts.enabled
+    if not is_new or any(key in BRIDGE_SETTINGS for key in _read_settings(cluster, host, facts) or ()):
+        return False
+    return _find_free_pool(POOLS, _list_host_routes(facts)) is not None
 
 
 def _find_bridge_networks(cluster: Cluster, host: Host, facts: Facts) -> list[IPv4Network]:

@@ -15,22 +15,29 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.docker_start import ZoneSetting
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.problems import Problem
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import Command, File, FileReverted, Resource
-from mesosctl.support.text import list_some
+from mesosctl.support.text import plural
 from mesosctl.tasks.common.notes import make_note
 from mesosctl.tasks.docker import daemon_json, daemon_state
 from mesosctl.tasks.docker.bridge import BRIDGE_DEVICE
 from mesosctl.templates import render
+from mesosctl.templates.filters import sh
 
 BRIDGED_RULE = "-m physdev --physdev-is-bridged -j ACCEPT"
 _DROP_POLICY = "-P FORWARD DROP"
 _COMPATIBLE_RULE = re.compile(r"^-P | -j (ACCEPT|(DOCKER|LIBVIRT)\S*)$")
 """Matches the rules that ours cannot override: those that accept, and those that their programs always put first."""
-_OPENING_OPTIONS = {"ports": "--add-port", "services": "--add-service"}
+_OPENING_OPTIONS = {
+    "ports": "--add-port",
+    "services": "--add-service",
+    "forward-ports": "--add-forward-port",
+    "rich rules": "--add-rich-rule",
+}
 _PURPOSE = Purpose(
     Topic.SYSTEM,
     "keep Docker from cutting off the guests on the host's bridges",
@@ -45,12 +52,11 @@ def get_drop_in_path(engine: DockerFacts) -> str:
 def build_protection(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that must come before the engine's packages."""
     desired = with_purpose(_PURPOSE, _build_drop_in(cluster, host, facts))
-    unsaved = [f"{kind}: {value}" for _, kind, value in facts.docker_start.unsaved if kind not in _OPENING_OPTIONS]
-    if unsaved:
+    if unsaved := [setting for setting in facts.docker_start.unsaved if not _opens_port(setting)]:
         text = (
-            "warning: Docker's first start reloads firewalld, which drops unsaved rules "
-            f"({list_some(unsaved, 'rules')}). Afterwards, restart the program that has added them. "
-            "Or save them first with `firewall-cmd --runtime-to-permanent`"
+            f"warning: Docker's first start reloads firewalld, which drops {plural(len(unsaved), 'unsaved rule')} "
+            f"({unsaved[0].kind}: {unsaved[0].value}{', …' if unsaved[1:] else ''}). Afterwards, restart fail2ban or "
+            "whatever has added them. Or save them first with `firewall-cmd --runtime-to-permanent`"
         )
         desired.append(make_note("firewalld's unsaved rules", text))
     return desired
@@ -135,13 +141,19 @@ def _check_forwarding(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pr
     yield Problem("docker-forwarding", (host.name,), text, fix, may_be_accepted=True)
 
 
+def _opens_port(setting: ZoneSetting) -> bool:
+    if setting.kind == "rich rules":
+        return bool(re.search(r" (port|service) .* accept\b", setting.value))
+    return setting.kind in _OPENING_OPTIONS
+
+
 def _check_firewalld(name: str, facts: Facts) -> Iterator[Problem]:
-    openings = [setting for setting in facts.docker_start.unsaved if setting.kind in _OPENING_OPTIONS]
+    openings = [setting for setting in facts.docker_start.unsaved if _opens_port(setting)]
     if openings:
         loss = f"which would close what is not saved: {', '.join(setting.value for setting in openings)}"
         # --runtime-to-permanent would also save temporary bans.
         commands = (
-            f"sudo firewall-cmd --permanent --zone={zone} {_OPENING_OPTIONS[kind]}={value}"
+            f"sudo firewall-cmd --permanent --zone={zone} {_OPENING_OPTIONS[kind]}={sh(value)}"
             for zone, kind, value in openings
         )
         fix = f"save it on the host: `{'; '.join(commands)}`"

@@ -21,7 +21,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _refuse_holds(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a refusal for each set of held packages. It may be accepted, because newer lists may avoid the holds."""
+    """Yield a refusal for each set of held packages."""
     hosts_by_holds: dict[tuple[str, ...], list[str]] = {}
     for host in cluster.hosts:
         if host.name in facts and (held := facts[host.name].packages.held):
@@ -33,7 +33,6 @@ def _refuse_holds(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             tuple(names),
             f"the installation must change packages that are on hold: {', '.join(held)}",
             f"run `apt-mark unhold {' '.join(held)}` there, or select other software in the inventory",
-            may_be_accepted=True,
         )
 
 

@@ -61,8 +61,9 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         ):
             continue
 
-        command = f"sudo update-alternatives --set java {sh(java.replaceable)}"
-        if not java.is_alternative:
+        links = java.alternatives or [("java", java.replaceable)]
+        command = "; ".join(f"sudo update-alternatives --set {link} {sh(target)}" for link, target in links)
+        if not java.alternatives:
             command = f"sudo update-alternatives --install /usr/bin/java java {sh(java.replaceable)} 1; {command}"
         fault = f"is version {java.release}" if java.release else "is incomplete, too old or closed to other accounts"
         yield Problem(

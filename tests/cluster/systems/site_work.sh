@@ -24,6 +24,7 @@ add_guests() {
 		ip link set vnet2 master br0
 		ip address add 192.168.77.254/24 dev br0
 		ip address add 192.168.78.254/24 dev vnet3
+		ip route add 172.16.0.0/14 via 192.168.78.3
 	END
 	start_unit guests Type=oneshot RemainAfterExit=yes 'ExecStart=/bin/sh -e /srv/guests'
 }
@@ -35,7 +36,7 @@ add_routing() {
 
 # A service at port 9111, with a class that only Java 8 has.
 add_billing() {
-	update-alternatives --quiet --install /usr/bin/java java /opt/java-8/bin/java 1081
+	for name in java keytool; do update-alternatives --quiet --install /usr/bin/$name $name /opt/java-8/bin/$name 1081; done
 	cat >/srv/Billing.java <<-'END'
 		public class Billing {
 			public static void main(String[] arguments) throws Exception {

@@ -50,6 +50,8 @@ def assert_site_works(cluster):
     assert not reaches(cluster, "h1", "192.168.78.3"), "h1 has become a router"
     assert reaches(cluster, "h3", "192.168.77.2")
     assert reaches(cluster, "h3", "192.168.78.3")
+    assert "dev vnet3" in cluster.sh("h1", "ip route get 172.17.5.5")
+    assert "/java-8/" in cluster.sh("h2", "readlink -f /usr/bin/keytool")
     cluster.sh("h2", "systemctl restart billing")
     eventually(lambda: is_listening(cluster.entry("h2"), 9111))
 
@@ -126,14 +128,15 @@ def test_apaches_zookeeper_runs_with_tls_on_the_hosts_java_8_and_firewalld_keeps
         cluster.edit(lambda document: document.update(zookeeper={"tarball": tarball}))
         add_java_8(cluster, "h1")
         cluster.sh("h1", f"{INSTALL} firewalld && systemctl start firewalld")
-        cluster.sh("h1", "firewall-cmd --add-port=9111/tcp && firewall-cmd --add-service=imaps")
+        cluster.sh("h1", "firewall-cmd --add-port=9112/tcp && firewall-cmd --add-service=imaps")
+        cluster.sh("h1", "firewall-cmd --add-rich-rule='rule family=ipv4 port port=9111 protocol=tcp accept'")
         cluster.sh("h1", "firewall-cmd --add-rich-rule='rule family=ipv4 source address=10.99.0.1 reject'")
         cluster.sh("h1", "firewall-cmd --direct --add-rule ipv4 filter INPUT 0 -s 10.99.0.2 -j DROP")
         alternatives = cluster.sh("h1", "update-alternatives --query java")
 
         follow_advice(cluster, h1="firewall-unsaved")
         done = cluster.mesosctl("bootstrap", "--yes")
-        assert all(banned in done.stdout + done.stderr for banned in ("10.99.0.1", "10.99.0.2"))
+        assert "drops 2 unsaved rules" in " ".join((done.stdout + done.stderr).split())
         cluster.mesosctl("start-cluster")
         cluster.comes_to_break(set())
         cluster.mesosctl("plan")

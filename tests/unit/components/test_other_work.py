@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from ipaddress import IPv4Network
 from pathlib import Path
 
 import pytest
@@ -10,9 +11,10 @@ import pytest
 from mesosctl.facts import docker_start, make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.java import JavaFacts
+from mesosctl.facts.network import IpRoute, parse_interface
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File, Packages
-from mesosctl.tasks.docker import engine, first_start, removal
+from mesosctl.tasks.docker import bridge, engine, first_start, removal
 from mesosctl.tasks.system import java
 
 HOST = Host(name="h", address="10.0.0.1", roles=frozenset({Role.AGENT, Role.ZOOKEEPER}), zookeeper_id=1)
@@ -108,6 +110,29 @@ def test_saved_rules_cause_neither_a_refusal_nor_a_warning():
 def test_an_unsaved_port_is_refused_with_the_command_that_saves_it():
     [refusal] = list_refusals(first_start, read_firewalld("work", "  ports: 80/tcp"))
     assert "`sudo firewall-cmd --permanent --zone=work --add-port=80/tcp`" in refusal.fix
+
+
+def test_a_port_that_is_open_to_one_client_counts_too():
+    rule = 'rule family="ipv4" source address="10.9.9.9" port port="22" protocol="tcp" accept'
+    [refusal] = list_refusals(first_start, read_firewalld(f"\t{rule}"))
+    assert f"--add-rich-rule='{rule}'" in refusal.fix
+
+
+@pytest.mark.parametrize(
+    ("route", "enabled", "chosen"),
+    [
+        ("172.16.0.0/14", (), IPv4Network("172.20.0.0/16")),
+        ("172.17.0.0/16", (), IPv4Network("172.18.0.0/16")),
+        ("172.17.0.0/16", ("mesos-agent",), None),
+        ("10.5.0.0/16", (), None),
+        ("128.0.0.0/1", (), None),
+    ],
+)
+def test_a_new_bridge_avoids_static_routes(route, enabled, chosen):
+    routes = (IpRoute(IPv4Network(route), "eth0", direct=False),)
+    network = replace(DEBIAN.network, interfaces=(parse_interface("10.0.0.1/24 eth0"),), routes=routes)
+    facts = replace(DEBIAN, network=network, enabled=frozenset(enabled))
+    assert bridge.choose_bridge_network(CLUSTER, HOST, facts) == chosen
 
 
 def test_an_unsaved_ban_causes_only_a_warning():
