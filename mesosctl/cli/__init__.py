@@ -131,8 +131,15 @@ SYNONYMS = {"apply": "bootstrap", "start": "start-cluster", "stop": "stop-cluste
 HINTS = {
     "up": "bootstrap installs and configures the hosts, start-cluster starts the services, dev runs a cluster here",
     "destroy": "reset undoes everything on the hosts, app destroy removes an app, lab down removes local hosts",
+    "deploy": "app apply deploys apps from files, bootstrap installs and configures the hosts",
+    "install": "bootstrap installs and configures the hosts",
+    "uninstall": "reset undoes everything on the hosts, app destroy removes an app",
+    "dev start": "dev --detach starts a cluster in the background",
+    "dev up": "dev --detach starts a cluster in the background",
+    "start cluster": "did you mean start-cluster?",
+    "stop cluster": "did you mean stop-cluster?",
 }
-"""An explanation for each ambiguous word that users may type instead of a command."""
+"""An explanation for the words that users may type instead of a command."""
 
 DESTRUCTIVE_COMMANDS = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
 """The commands and subcommands that are never suggested as the correction of a typo."""
@@ -160,8 +167,11 @@ class LazyGroup(click.Group):
 
         Fail with a hint if the command is unknown, cannot run on this operating system, or has an empty target.
         """
-        if args and args[0] in HINTS:
-            ctx.fail(f"there is no command {args[0]}: {HINTS[args[0]]}")
+        # `start cluster` is valid if the inventory has that name.
+        names_file = len(args) > 1 and os.path.isfile(args[1])
+        for words in (args[:1], [] if names_file else args[:2]):
+            if (typed := " ".join(words)) in HINTS and not ctx.resilient_parsing:
+                ctx.fail(f"there is no command {typed}: {HINTS[typed]}")
         if args and args[0] not in {*COMMANDS, *SYNONYMS} and not args[0].startswith("-"):
             # Imported only here, so that `--help` and all valid commands start faster.
             import difflib

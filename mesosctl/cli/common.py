@@ -235,20 +235,38 @@ def _make_run_options_decorator(options: dict[str, Callable[[Any], Any]]) -> Cal
     return decorate
 
 
+def _list_host_names(inventory: str | None) -> list[str]:
+    """Return the names of an inventory's hosts, or [] if it cannot be read. The command itself will report why."""
+    from mesosctl.inventory.load import load_inventory
+
+    with suppress(MesosctlError):
+        return [host.name for host in load_inventory(find_inventory(inventory), require_secrets=False).hosts]
+    return []
+
+
+def complete_host(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    """Return the shell completions for an argument that is one of the inventory's hosts."""
+    inventory = ctx.meta.get(_INVENTORY_KEY) or ctx.params.get("inventory")
+    return [name for name in _list_host_names(inventory) if name.startswith(incomplete)]
+
+
+def complete_service(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    """Return the shell completions for an argument that is one of the cluster's services."""
+    from mesosctl.tasks.components import COMPONENTS
+
+    return [component.service for component in COMPONENTS if component.service.startswith(incomplete)]
+
+
 def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
     """Return the shell completions for --limit: the inventory's hosts, the roles, and optionally the stages.
 
     `inventory` is the path from the command line, if any. `incomplete` is the text that the user has typed so far. Only
     the part after its last comma is completed.
     """
-    from mesosctl.inventory.load import load_inventory
     from mesosctl.model import Role
     from mesosctl.tasks import STAGES
 
-    names = [*Role, *(stage.name for stage in STAGES if with_stages)]
-    # If the inventory cannot be read, complete only roles and stages. The command itself will report the problem.
-    with suppress(MesosctlError):
-        names = [host.name for host in load_inventory(find_inventory(inventory), require_secrets=False).hosts] + names
+    names = [*_list_host_names(inventory), *Role, *(stage.name for stage in STAGES if with_stages)]
     head, comma, last = incomplete.rpartition(",")
     return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
 

@@ -1,6 +1,6 @@
 """Implements `mesosctl completion`, which prints a tab completion script for bash, zsh or fish.
 
-click generates the script. It completes commands, options, and the names that --limit accepts.
+click generates the script.
 """
 
 from __future__ import annotations
@@ -11,11 +11,12 @@ from click.shell_completion import get_completion_class
 from mesosctl.cli.screen import echo
 
 INSTALL_COMMANDS = {
-    "bash": "mesosctl completion bash > /etc/bash_completion.d/mesosctl",
-    "zsh": "mesosctl completion zsh > /usr/local/share/zsh/site-functions/_mesosctl",
-    "fish": "mesosctl completion fish > ~/.config/fish/completions/mesosctl.fish",
+    "bash": "mesosctl completion bash >> ~/.bashrc",
+    "zsh": "mesosctl completion zsh >> ~/.zshrc",
+    "fish": "mkdir -p ~/.config/fish/completions\n"
+    "  mesosctl completion fish > ~/.config/fish/completions/mesosctl.fish",
 }
-"""For each supported shell, the command that installs its script."""
+"""For each supported shell, the command that installs its script without root."""
 
 
 # click does not rewrap a paragraph that begins with \b.
@@ -24,8 +25,8 @@ INSTALL_COMMANDS = {
 def completion(shell: str) -> None:
     """Print a script that adds tab completion to your shell.
 
-    Save the script where your shell looks for completions, and then start a new shell. It completes commands, options,
-    and the names that --limit accepts.
+    Save the script once, and then start a new shell. In zsh, it must follow `compinit`. It completes commands, options,
+    hosts, services, apps and the manual's pages.
     """
     completion_class = get_completion_class(shell)
     assert completion_class is not None  # click supports all three shells

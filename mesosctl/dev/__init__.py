@@ -99,7 +99,8 @@ def refuse_second_cluster() -> None:
     """Raise RefusedError if a cluster is already running."""
     if cluster := find_running_cluster():
         raise RefusedError(
-            f"a cluster is already running: {cluster.urls['marathon']}", fix="stop it: mesosctl dev stop"
+            f"a cluster is already running: {cluster.urls['marathon']}",
+            fix="use it as it is, for example with `mesosctl app list`, or stop it: mesosctl dev stop",
         )
 
 

@@ -39,6 +39,19 @@ The role goes to masters, for three reasons. Their addresses do not change, so D
 reboot one at a time. And in a larger cluster, they run no tasks that could occupy a port of the ingress.
 """
 
+_LIST_ADVICE = "`mesosctl validate {file}` translates a list of hosts"
+_YAML_ADVICE = (
+    "to write the inventory to it, pass `-o {file}`; to check an existing one, run `mesosctl validate {file}`"
+)
+_ADVICE_BY_SUFFIX = {
+    ".yaml": _YAML_ADVICE,
+    ".yml": _YAML_ADVICE,
+    ".ini": "`mesosctl validate {file}` translates an Ansible inventory",
+    ".json": "`mesosctl app apply {file}` deploys an app",
+    ".txt": _LIST_ADVICE,
+}
+"""What to do with a file that was given in place of a host. None of these suffixes is a top-level domain."""
+
 
 class GivenHost(NamedTuple):
     """A host as it is given on the command line."""
@@ -98,6 +111,26 @@ def parse_hosts_and_roles(
     for (role, _), entry in zip(role_words, role_entries, strict=True):
         roles.setdefault(role, []).append(hosts[positions[entry.address.lower()]])
     return hosts, roles
+
+
+def check_for_files(arguments: Sequence[str]) -> list[str]:
+    """Raise UsageError if an argument of `init` is a file instead of a host. Return a warning for each that may be one.
+
+    A host that has such a name is accepted in the form NAME=ADDRESS or USER@ADDRESS.
+    """
+    warnings = []
+    for word in " ".join(arguments).replace(",", " ").split():
+        if "=" in word or "@" in word:
+            continue
+
+        if advice := _ADVICE_BY_SUFFIX.get(Path(word).suffix.lower()):
+            raise UsageError(
+                f"{word} looks like a file, but `init` expects hosts",
+                fix=f"{advice.format(file=word)}. If it is a host, write NAME={word}",
+            )
+        if os.path.isfile(word):
+            warnings.append(f"{word} is taken as a host's name, but is also a file; {_LIST_ADVICE.format(file=word)}")
+    return warnings
 
 
 def expand_ranges(arguments: Sequence[str]) -> list[str]:

@@ -12,6 +12,7 @@ from dataclasses import field
 from pathlib import Path
 
 from mesosctl.errors import Severity
+from mesosctl.inventory import other_formats
 from mesosctl.inventory.assemble import assemble_cluster
 from mesosctl.inventory.checks import check_cluster
 from mesosctl.inventory.docker_settings import check_docker_settings
@@ -198,13 +199,15 @@ def _parse_cluster(
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)
             return None
-        # Imported here, because only a file with a syntax error needs it.
-        from mesosctl.inventory import other_formats
 
         # If the error is a known mistake, its explanation replaces all of the parser's messages.
         *_, syntax_error = reader.findings
-        if mistake := other_formats.explain_syntax_error(text, syntax_error.mark):
+        if mistake := other_formats.explain_syntax_error(text, syntax_error.mark, path):
             reader.findings = {mistake: None}  # a dict that serves as an ordered set
+        return None
+
+    if mistake := other_formats.explain_other_file(root, text, path):
+        reader.findings = {mistake: None}
         return None
 
     values = INVENTORY.read_values(normalize_list_keys(root), (), reader)

@@ -16,6 +16,17 @@ def warn_of_omissions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     _warn_of_missing_passwords(cluster, reader)
     warn_of_dropped_features(cluster, reader)
     _warn_of_missing_https_proxy(cluster, reader)
+    _warn_of_missing_agents(cluster, reader)
+
+
+def _warn_of_missing_agents(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    if cluster.with_role(Role.MARATHON) and not cluster.with_role(Role.AGENT):
+        reader.report_at_path(
+            ("agents",),
+            "the cluster has no agents, so it cannot run any app",
+            severity=Severity.WARNING,
+            expected="at least one agent; a master can be an agent too",
+        )
 
 
 def _warn_of_missing_https_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:

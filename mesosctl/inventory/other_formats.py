@@ -1,19 +1,22 @@
-"""Explains the YAML syntax errors that come from writing mesosctl's inventory in the style of an Ansible inventory.
+"""Explains a file that was given as the inventory, but has another format.
 
-The YAML parser's own messages would not help with these errors. Two mistakes are recognized: an inventory in Ansible's
-INI format, and an unquoted range of hosts in a list, as in `agents: [web[1:3]]`.
+The usual messages about syntax and unknown keys would not help with these mistakes: an inventory in Ansible's INI
+format, an unquoted range of hosts as in `agents: [web[1:3]]`, a plain list of hosts, and the definition of an app.
 """
 
 from __future__ import annotations
 
 import re
+import shlex
+from pathlib import Path
 
 from mesosctl.errors import Severity
 from mesosctl.inventory.spec_lists import LISTS, suggest_entry
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings.host_range import NUMBER_RANGE
-from mesosctl.settings.nodes import Mark
+from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 from mesosctl.settings.reader import RawProblem
+from mesosctl.settings.yaml_parser import parse_yaml
 
 _SECTION = re.compile(r"\[([\w:.-]+)\]")
 _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
@@ -27,9 +30,30 @@ _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
     "follower": "agents",
 }
 """Maps a part of an Ansible group's name, such as `slave`, to the key of mesosctl's list, such as `agents`."""
+_DEFINITION_KEYS = {"id", "cmd", "container", "containers", "apps", "pods", "run"}
+"""Keys of apps, pods, groups and jobs that an inventory never has."""
+_HOST = re.compile(r"\w[\w.@:-]*")
 
 
-def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
+def explain_other_file(root: Node, text: str, path: Path) -> RawProblem | None:
+    """Return one error that says what a YAML document is, if it is a definition or has one host on each line."""
+    first = root.items[0] if isinstance(root, Sequence) and root.items else root
+    keys = set(first.entries) if isinstance(first, Mapping) else set()
+    if keys & _DEFINITION_KEYS and keys.isdisjoint({"hosts", "slaves", *LISTS.values()}):
+        kind, command = ("a job", "job") if "run" in keys else ("an app", "app")
+        advice = f"an inventory; to check this file, run `mesosctl {command} apply --dry-run {shlex.quote(str(path))}`"
+        return RawProblem(Severity.ERROR, root.mark, f"this file defines {kind}, not a cluster", advice)
+
+    if isinstance(root, Scalar) and not root.null:
+        hosts = [host for line in text.splitlines() if (host := line.partition("#")[0].strip())]
+        if all(map(_HOST.fullmatch, hosts)):
+            key = _guess_list_key(path.name.lower()) or "agents"
+            advice = f"an inventory with a line such as `{key}: {format_flow(hosts)}`"
+            return RawProblem(Severity.ERROR, root.mark, "this is a plain list of hosts; mesosctl reads YAML", advice)
+    return None
+
+
+def explain_syntax_error(text: str, syntax_error: Mark, path: Path) -> RawProblem | None:
     """Return the known mistake that caused a syntax error, or None if the cause is not recognized.
 
     `syntax_error` is the line and column at which the parser failed.
@@ -42,6 +66,12 @@ def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
         message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
         return RawProblem(Severity.ERROR, Mark(first_number, 1), message, _suggest_lists(list(content.values())))
 
+    # Unlike an inventory, a file of definitions may have several documents.
+    if lines.get(syntax_error.line, "").startswith("---"):
+        first_document = "\n".join(text.splitlines()[: syntax_error.line - 1])
+        if root := parse_yaml(first_document, lambda *_: None):
+            return explain_other_file(root, first_document, path)
+
     # Look for a range such as `web[1:3]` at the position of the error.
     for word in re.finditer(rf"[\w.@-]+{NUMBER_RANGE}[\w.:-]*", lines.get(syntax_error.line, "")):
         if word.start() < syntax_error.column <= word.end():
@@ -49,6 +79,10 @@ def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
             place = Mark(syntax_error.line, word.start() + 1)
             return RawProblem(Severity.ERROR, place, message, suggestion=format_flow(word[0]))
     return None
+
+
+def _guess_list_key(name: str) -> str | None:
+    return next((key for word, key in _LIST_KEYS_BY_WORD.items() if word in name), None)
 
 
 def _suggest_lists(lines: list[str]) -> str:
@@ -63,7 +97,7 @@ def _suggest_lists(lines: list[str]) -> str:
     for line in lines:
         if section := _SECTION.fullmatch(line):
             group = "" if ":" in section[1] else section[1].lower()  # [NAME:vars] and [NAME:children] list no hosts
-            key = next((key for word, key in _LIST_KEYS_BY_WORD.items() if word in group), None)
+            key = _guess_list_key(group)
             if group and not key:
                 other_groups.append(line)
         elif key:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.app.options import force_option, release_options, rollback_option
+from mesosctl.cli.app.options import CommandWithFiles, force_option, release_options, rollback_option
 from mesosctl.cli.common import var_option, yes_option
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
@@ -27,7 +27,7 @@ from mesosctl.operations.apps.release_plan import GroupChange
 from mesosctl.operations.apps.tracking import WaitOptions
 
 
-@click.command(short_help="Create or update apps from files, and roll back on failure.")
+@click.command(cls=CommandWithFiles, short_help="Create or update apps from files, and roll back on failure.")
 @with_output_document("app apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
 @var_option

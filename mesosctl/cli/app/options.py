@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
+from itertools import pairwise
 from typing import Any, TypeVar
 
 import click
@@ -22,8 +23,31 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 _DEFAULTS = WaitOptions()
 
+
+class _ForceOption(click.Option):
+    """Leaves `-f` out of the help, because users of kubectl would read it as "file"."""
+
+    def get_help_record(self, ctx: click.Context) -> tuple[str, str]:
+        return "--force", self.help or ""
+
+
+class CommandWithFiles(click.Command):
+    """A command that accepts files and --force, and explains `-f FILE`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        words_after_flag = {word for flag, word in pairwise(args) if flag == "-f"}
+        remaining = super().parse_args(ctx, args)
+        if not ctx.resilient_parsing and ctx.params["force"] and words_after_flag.intersection(ctx.params["files"]):
+            echo("note: -f means --force, which replaces a deployment in progress; a file needs no option", err=True)
+        return remaining
+
+
 force_option = click.option(
-    "-f", "--force", is_flag=True, help="If another deployment is in progress, replace it with this one."
+    "-f",
+    "--force",
+    cls=_ForceOption,
+    is_flag=True,
+    help="If another deployment is in progress, replace it with this one.",
 )
 rollback_option = click.option(
     "--rollback/--no-rollback",

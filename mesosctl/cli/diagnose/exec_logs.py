@@ -28,7 +28,14 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, inventory_option, run_options
+from mesosctl.cli.common import (
+    RunOptions,
+    complete_service,
+    dry_run_option,
+    inventory_only_option,
+    inventory_option,
+    run_options,
+)
 from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.output.run_log import log_line
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
@@ -150,7 +157,7 @@ def _check_service(ctx: click.Context, param: click.Parameter, name: str) -> str
 
 
 @click.command(short_help="Show the logs of a cluster service from all its hosts.")
-@click.argument("service", callback=_check_service)
+@click.argument("service", callback=_check_service, shell_complete=complete_service)
 @inventory_option
 @click.option(
     "-n",

@@ -37,8 +37,12 @@ _PLACES = {
 }
 
 
+def _complete_page(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    return sorted(f"docs/{page}" for page in manual.find_pages() if f"docs/{page}".startswith(incomplete))
+
+
 @click.command(short_help="Explain a field, an inventory key or the id of a problem.")
-@click.argument("id", metavar="[NAME]", required=False)
+@click.argument("id", metavar="[NAME]", required=False, shell_complete=_complete_page)
 def explain(id: str | None) -> None:
     """Explain a field, an inventory key or the id of a problem.
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import inventory_only_option
+from mesosctl.cli.common import complete_host, inventory_only_option
 from mesosctl.errors import UsageError
 
 
@@ -21,7 +21,7 @@ from mesosctl.errors import UsageError
     short_help="Log in to a host of the cluster, or run a command there.",
     context_settings={"ignore_unknown_options": True},
 )
-@click.argument("host")
+@click.argument("host", shell_complete=complete_host)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 @inventory_only_option
 def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:

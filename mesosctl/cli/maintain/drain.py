@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import click
 
 from mesosctl.cli.cluster_view import ClusterView
-from mesosctl.cli.common import RunOptions, dry_run_option, ignored_yes_option, yes_option
+from mesosctl.cli.common import RunOptions, complete_host, dry_run_option, ignored_yes_option, yes_option
 from mesosctl.cli.connection import connection_options, open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.draining import build_moves_document, host_options, show_moves, timeout_option
@@ -25,7 +25,7 @@ from mesosctl.operations.base import Outcome, Plan
 
 @click.command(short_help="Move all tasks off an agent, for example before maintenance.")
 @with_output_document("drain")
-@click.argument("host")
+@click.argument("host", shell_complete=complete_host)
 @dry_run_option
 @yes_option
 @timeout_option
@@ -78,7 +78,7 @@ class DrainView(ClusterView[DrainPlan, Outcome]):
 
 @click.command(short_help="Let a drained agent run tasks again.")
 @with_output_document("undrain")
-@click.argument("host")
+@click.argument("host", shell_complete=complete_host)
 @dry_run_option
 @host_options
 @connection_options

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import RunOptions, accept_downgrade_option
+from mesosctl.cli.common import RunOptions, accept_downgrade_option, complete_host
 from mesosctl.cli.connection import open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
@@ -30,7 +30,7 @@ from mesosctl.operations.hosts.replace import Replace
 
 @click.command(short_help="Take a host out of the cluster permanently.")
 @with_output_document("remove")
-@click.argument("host")
+@click.argument("host", shell_complete=complete_host)
 @accept_downgrade_option
 @departure_options("HOST")
 def remove(
@@ -79,7 +79,7 @@ def remove(
 
 @click.command(short_help="Replace a host with a new one.")
 @with_output_document("replace")
-@click.argument("old")
+@click.argument("old", shell_complete=complete_host)
 @click.argument("new", metavar="NEW=ADDRESS")
 @accept_downgrade_option
 @departure_options("OLD")

@@ -15,6 +15,7 @@ from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import (
     RunOptions,
     change_options,
+    complete_service,
     dry_run_option,
     ignored_yes_option,
     inventory_only_option,
@@ -133,7 +134,7 @@ class StopView(ReportView[StopPlan, Outcome]):
 
 
 @click.command(short_help="Restart a cluster service on its hosts, without an outage.")
-@click.argument("service")
+@click.argument("service", shell_complete=complete_service)
 @inventory_only_option
 @change_options
 @run_options

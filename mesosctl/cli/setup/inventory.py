@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -129,7 +130,13 @@ def init(
       mesosctl init node1=admin@192.0.2.11
       mesosctl init --masters m1,m2,m3 --agents a1,a2
     """
-    from mesosctl.inventory.initial import generate_inventory, parse_hosts_and_roles, refuse_existing, write_new
+    from mesosctl.inventory.initial import (
+        check_for_files,
+        generate_inventory,
+        parse_hosts_and_roles,
+        refuse_existing,
+        write_new,
+    )
     from mesosctl.model import Role
 
     # `init $(cat hosts.txt)` passes on the byte-order mark and the carriage returns of a file from Windows.
@@ -142,6 +149,8 @@ def init(
         existing=existing,
         is_open=is_open,
     )
+    for warning in check_for_files([*hosts, *chain.from_iterable(hosts_by_role.values())]):
+        echo(f"warning: {warning}", wrap=True, err=True)
 
     if key_file:
         key_file = key_file.absolute()

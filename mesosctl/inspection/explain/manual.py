@@ -24,6 +24,12 @@ def is_reference(name: str) -> bool:
     return page.rstrip("/") == "docs" or page.startswith("docs/") or page.endswith(".md")
 
 
+def find_pages() -> dict[str, Path]:
+    """Return the file of each page, by its name below docs/. Raises UsageError."""
+    folder = _find_folder()
+    return {path.relative_to(folder).as_posix(): path for path in folder.glob("**/*.md")}
+
+
 def read(reference: str) -> str:
     """Return the Markdown of a page, or of one section if `reference` ends in `#anchor`. Raises UsageError."""
     name, _, anchor = reference.partition("#")
@@ -35,8 +41,7 @@ def read(reference: str) -> str:
     if successor := FORMER_PAGES.get(name):
         return _read_successor(successor, anchor)
 
-    folder = _find_folder()
-    pages = {path.relative_to(folder).as_posix(): path for path in folder.glob("**/*.md")}
+    pages = find_pages()
     # The reference pages link to each other without their folder.
     page = pages.get(name) or pages.get(f"reference/{name}")
     if page is None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 
 from mesosctl.errors import Severity
 from mesosctl.inventory import ports
@@ -90,7 +91,7 @@ def check_lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def check_ssh_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Warn if an SSH user is written as an environment variable, because mesosctl does not expand it."""
+    """Warn if an SSH user is written as an environment variable, or with look-alikes of ordinary letters."""
     for host in cluster.hosts:
         if _SHELL_VARIABLE.search(host.ssh.user):
             reader.report_at_path(
@@ -98,6 +99,13 @@ def check_ssh_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
                 f"mesosctl does not expand variables in the SSH user `{host.ssh.user}`",
                 severity=Severity.WARNING,
                 expected="the user name itself, or no user here and a `User` line in your SSH configuration",
+            )
+        elif not host.ssh.user.isascii() and (plain := unicodedata.normalize("NFKC", host.ssh.user)).isascii():
+            reader.report_at_path(
+                ports.locate_ssh_setting(host, "user", reader),
+                f"the SSH user `{host.ssh.user}` has characters that only look like ASCII",
+                severity=Severity.WARNING,
+                expected=f"`{plain}`",
             )
 
 

@@ -189,7 +189,7 @@ def test_validate_as_json() -> None:
 
 
 def test_validate_shows_where_each_setting_comes_from() -> None:
-    Path("i.yaml").write_text("masters: m\nselinux: disabled\ndistribution: clusterd\n")
+    Path("i.yaml").write_text("masters: m\nselinux: disabled\ndistribution: clusterd\nagents: m\n")
     done = mesosctl("validate", "--effective", "i.yaml")
     lines = {" ".join(line.split()) for line in done.stdout.splitlines()}
     assert lines >= {
