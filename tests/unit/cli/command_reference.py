@@ -17,7 +17,7 @@ HEADING = "## All commands\n"
 
 _NOTE = "<!-- Generated from the commands' help: GOLDEN=update pytest tests/unit/cli/test_command_reference.py -->"
 _SHARED_FROM = 8
-"""An option that this many commands have is described only once, under "Shared options"."""
+"""An option that this many commands have is described under "Shared options", and any other at its first command."""
 _NEVER_SHARED = ("--name", "--timeout")
 """Options whose meaning depends on the command, so that a reader could not look them up by name."""
 _CODE = re.compile(r"(`[^`]+`)|(?<![\w-])(--[a-z][a-z-]*|(?:[$~/]|\./)[\w/.]*\w|'[^' ][^']*'(?!\w)|\[NAME=\]\S+\]|\*)")
@@ -59,12 +59,16 @@ def render_commands() -> str:
         "Many commands have these options. Each command below lists the ones that it accepts.",
         _render_options(shared),
     ]
+    links = dict.fromkeys(shared, "[Shared options](#shared-options)")
     for name, command in commands.items():
-        blocks += _render_command(name, command, shared)
+        blocks += _render_command(name, command, links)
+        for option in _describe_options(command):
+            links.setdefault(option, f"As for [`{name.removeprefix('mesosctl ')}`](#{name.replace(' ', '-')})")
     return "\n\n".join(blocks) + "\n"
 
 
-def _render_command(name: str, command: click.Command, shared: list[tuple[str, str]]) -> list[str]:
+def _render_command(name: str, command: click.Command, links: dict[tuple[str, str], str]) -> list[str]:
+    """Return a command's section. `links` leads to each option that the page has already described."""
     paragraphs, examples = split_help(command)
     usage = " ".join([name, *command.collect_usage_pieces(click.Context(command))])
     level = "###" if name.count(" ") == 1 else "####"
@@ -75,10 +79,14 @@ def _render_command(name: str, command: click.Command, shared: list[tuple[str, s
         blocks.append(textwrap.indent("\n".join(examples), "    "))
 
     options = _describe_options(command)
-    if own := [option for option in options if option not in shared]:
+    if own := [option for option in options if option not in links]:
         blocks.append(_render_options(own))
-    if names := [f"`{_find_long_name(option)}`" for option in options if option in shared]:
-        blocks.append(_wrap(f"[Shared options](#shared-options): {', '.join(names)}."))
+    sentences = []
+    for link in sorted({links[option] for option in options if option in links}):
+        names = [f"`{_find_long_name(option)}`" for option in options if links.get(option) == link]
+        sentences.append(_wrap(f"{link}: {', '.join(names)}."))
+    if sentences:
+        blocks.append("\n".join(sentences))
     return blocks
 
 
