@@ -12,7 +12,6 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 from mesosctl.clients.answers import AppOrPod, QueueAnswer, Spec
 from mesosctl.clients.errors import NotFound
@@ -22,9 +21,6 @@ from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.shared.marathon_model.own_labels import RESTARTED, SUSPENDED
-
-if TYPE_CHECKING:
-    from mesosctl.definitions.files import Definition
 
 MAX_SINGLE_LOOKUPS = 10
 """The most apps or pods that are fetched with a request each. More than these are picked from one listing."""
@@ -123,18 +119,6 @@ def build_replacement(present: Spec, spec: Spec) -> Spec:
         spec = {"role": present["role"], **spec}
     inherited = {name: value for name, value in labels_of(present).items() if name in OWN_LABELS and not resumes}
     return {**spec, "labels": {**labels_of(spec), **inherited}} if inherited else spec
-
-
-def list_group_members(group: Spec) -> list[Definition]:
-    """Return the definition of a group, and the definitions of all apps, pods and groups in it.
-
-    `group` is the JSON that Marathon reports for the group.
-    """
-    from mesosctl.definitions.files import Definition, assign_id
-
-    # The first argument of `Definition` names the source of the JSON. A definition only counts as a group if it has the
-    # field `groups`, so make sure that the field exists. `assign_id` makes the ids of the group's members absolute.
-    return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
 
 
 def has_labels(labels: Mapping[str, str], selector: str) -> bool:

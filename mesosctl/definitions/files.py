@@ -224,6 +224,16 @@ def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
     )
 
 
+def list_group_members(group: Json) -> list[Definition]:
+    """Return the definition of a group, and the definitions of all apps, pods and groups in it.
+
+    `group` is the JSON that Marathon reports for the group.
+    """
+    # The first argument of `Definition` names the source of the JSON. A definition only counts as a group if it has the
+    # field `groups`, so make sure that the field exists. `assign_id` makes the ids of the group's members absolute.
+    return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
+
+
 def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     """Return the absolute id and the JSON of each app in a group and its subgroups. `base` is the parent's id."""
     # This is imported here, because the module is slow to load and only groups need it.

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
+from mesosctl.definitions.files import list_group_members
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import are_locked_only_by_first_start
@@ -131,7 +132,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         Marathon does not know a group that has only jobs, for example because an earlier command has left them.
         """
         try:
-            members = specs.list_group_members(connection.marathon.group(id))
+            members = list_group_members(connection.marathon.group(id))
         except NotFound as error:
             job_ids = [job.id for job in jobs.found if is_below(id, job_path(job.id))]
             if not job_ids:

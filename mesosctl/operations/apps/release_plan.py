@@ -16,7 +16,7 @@ from msgspec import structs
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.definitions.files import Definition, file_warnings
+from mesosctl.definitions.files import Definition, file_warnings, list_group_members
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.secrets import find_outdated_secrets
@@ -86,7 +86,7 @@ class DesiredTree:
         *,
         creates_only: bool = False,
     ) -> None:
-        self.present = {member.id: member for member in specs.list_group_members(marathon.group("/"))}
+        self.present = {member.id: member for member in list_group_members(marathon.group("/"))}
         self.warnings = file_warnings(definitions)
         self.members: list[Definition] = []
         for member in (member for definition in definitions for member in definition.members):

@@ -16,6 +16,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
+from mesosctl.definitions.files import list_group_members
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Host
@@ -202,7 +203,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             marathon = connection.marathon
-            present = {member.id: member.body for member in specs.list_group_members(marathon.group("/"))}
+            present = {member.id: member.body for member in list_group_members(marathon.group("/"))}
             has_volumes = any(app.spec.resident for app in selected)
             volume_users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 
