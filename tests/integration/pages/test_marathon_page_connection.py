@@ -38,6 +38,17 @@ def test_an_update_waits_until_text_is_no_longer_selected(page: Page, marathon: 
     expect(page.get_by_role("link", name="new")).to_be_visible()
 
 
+def test_a_page_reloads_itself_if_a_script_did_not_arrive(browser_page: Page, marathon: Marathon) -> None:
+    browser = browser_page.context.browser
+    assert browser
+    page = browser.new_page()
+    page.route("**/ui.js", lambda route: route.abort(), times=1)
+    with page.expect_event("requestfailed"):
+        page.goto(f"http://127.0.0.1:{marathon.port}/")
+    expect(page.get_by_text("Live")).to_be_visible(timeout=30_000)
+    page.close()
+
+
 def test_a_server_that_never_answers_is_not_called_live(browser_page: Page, marathon: Marathon) -> None:
     browser = browser_page.context.browser
     assert browser
