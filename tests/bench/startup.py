@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from tests.bench.measure import measure
+from tests.helpers.tiers.demo import read_readme_inventory
 
 ROUNDS = 7
 
@@ -16,9 +17,12 @@ def samples(folder: Path) -> dict[str, list[float]]:
     program = str(Path(sys.executable).with_name("mesosctl"))
     file = folder / "inventory.yaml"
     file.write_text(inventory(5))
+    readme = folder / "readme.yaml"
+    readme.write_text(read_readme_inventory())
     commands = {
         "mesosctl --help": [program, "--help"],
         "mesosctl validate, five hosts": [program, "validate", str(file)],
+        "mesosctl validate, the README's": [program, "validate", str(readme)],
         # --force: over what the round before has written
         "mesosctl render, five hosts": [program, "render", str(folder / "out"), "--force", "-i", str(file)],
     }
@@ -33,7 +37,7 @@ def samples(folder: Path) -> dict[str, list[float]]:
 
 
 def inventory(hosts: int) -> str:
-    """A cluster as in the README, of any size: three servers, the rest agents."""
+    """A cluster without passwords and TLS, of any size: three servers, the rest agents."""
     lines = ["name: bench", "hosts:"]
     for number in range(1, hosts + 1):
         server = number <= 3

@@ -51,7 +51,7 @@ AS_PRINTED = Layout(Listing.ADDRESS, Control.BESIDE, Login.ROOT, Downloads.PROXY
 def test_the_readme_has_these_commands() -> None:
     lines = re.findall(r"^ {4}((?:pipx|mesosctl) .*)", (ROOT / "README.md").read_text(), re.MULTILINE)
     commands = [line.partition(" #")[0].strip() for line in lines]
-    assert commands[:4] == [INSTALL, BOOTSTRAP, START, SET_PROXY]
+    assert commands[:4] == [INSTALL, BOOTSTRAP, START, f"{SET_PROXY} http://new.example.com:8080/"]
 
 
 @pytest.fixture
@@ -98,7 +98,7 @@ def desk(site: Site, tmp_path: Path) -> Desk:
     return replace(site.desk, folder=clone, environment=environment)
 
 
-def four_lines(site: Site, proxy: str) -> str:
+def format_inventory(site: Site, proxy: str) -> str:
     return readme_inventory(list(site.entries.values()), proxy)
 
 
@@ -161,12 +161,12 @@ def reverse_the_lists(desk: Desk) -> None:
 @pytest.mark.parametrize(
     "site", [at(GATE["readme"], ImageKind.BAKED), at(AS_PRINTED, ImageKind.PLAIN, pytest.mark.slow)], indirect=True
 )
-def test_four_lines_and_three_commands_make_a_cluster(site: Site, proxies: list[LabProxy], desk: Desk) -> None:
+def test_the_inventory_and_the_commands_make_a_cluster(site: Site, proxies: list[LabProxy], desk: Desk) -> None:
     hosts = site.lab
     first, second = proxies
     inventory = desk.folder / "inventory.yaml"
-    inventory.write_text(four_lines(site, first.url))
-    assert len(inventory.read_text().splitlines()) == 4
+    inventory.write_text(format_inventory(site, first.url))
+    assert len(inventory.read_text().splitlines()) == 3
     install(desk)
     refusal = desk.type(f"{BOOTSTRAP} --yes", ExitCode.FAILED)
     assert "5 of 5 hosts failed" in refusal
@@ -207,7 +207,7 @@ def test_the_same_file_works_through_ansible(
     # Below the desk's home, the path of a socket would be too long.
     desk.environment = {**desk.environment, "ANSIBLE_SSH_CONTROL_PATH_DIR": str(tmp_path_factory.mktemp("ssh"))}
     inventory = desk.folder / "inventory.yaml"
-    inventory.write_text(four_lines(site, proxies[0].url))
+    inventory.write_text(format_inventory(site, proxies[0].url))
     play = f"cd {ROOT / 'roles'} && MESOSCTL_INVENTORY={inventory} ansible-playbook site.yml </dev/null | cat"
     desk.type("mesosctl hosts trust")
     assert desk.type(f"set -o pipefail; {play}").count("failed=0") == 5
@@ -234,7 +234,7 @@ def test_the_same_file_works_on_the_rhel_family(site: Site, desk: Desk, tmp_path
             mock_host.use_repository(hosts, host.name, server)
         proxy = f"http://{USER}:{quote(PASSWORD, safe='')}@{mirrors.outside}:{mirrors.gate_port}/"
         (desk.folder / "inventory.yaml").write_text(
-            four_lines(site, proxy)
+            format_inventory(site, proxy)
             + f"docker: {{repository: 'http://{server}/docker'}}\nzookeeper: {{mirror: 'http://{server}/apache'}}\n"
             + "selinux: disabled\n"
         )

@@ -123,7 +123,7 @@ def assert_bare_servers(desk: Desk, hosts: Lab, image: UserImage) -> None:
 
 
 def write_inventory(desk: Desk, hosts: Lab, proxy: str, *more: str) -> None:
-    """The README's four lines, with the first host as the server and the last as the agent."""
+    """The README's inventory, with the first host as the server and the last as the agent."""
     server, agent = hosts.hosts[0].address, hosts.hosts[-1].address
     lines = [f"masters: [{server}]", f"zookeepers: [{server}]", f"slaves: [{agent}]", f"proxy: {proxy}", *more]
     (desk.folder / "inventory.yaml").write_text("".join(f"{line}\n" for line in lines))

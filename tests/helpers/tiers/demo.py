@@ -33,16 +33,15 @@ PATIENCE = 60.0
 """Seconds until nginx must answer."""
 
 
-def four_lines() -> str:
-    """The README's inventory."""
-    text: str = re.findall(r"^```yaml\n(.*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)[0]
-    return text
+def read_readme_inventory() -> str:
+    """Return the README's inventory, with the line for a proxy."""
+    return "".join(re.findall(r"^```yaml\n(.*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL))
 
 
 def readme_inventory(addresses: Sequence[str], proxy: str) -> str:
-    """The README's four lines with other addresses, those of the three servers first, and another value of `proxy`."""
-    text = four_lines()
-    example = re.compile(r"\b10\.0\.0\.\d+")
+    """The README's inventory with other addresses, those of the three servers first, and another value of `proxy`."""
+    text = read_readme_inventory()
+    example = re.compile(r"\b\d+\.\d+\.\d+\.\d+")
     real = dict(zip(dict.fromkeys(example.findall(text)), addresses, strict=True))
     return example.sub(lambda match: real[match[0]], text).replace("http://proxy.example.com:8080/", proxy)
 

@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 from mesosctl import dev
-from tests.helpers.tiers.demo import four_lines, get
+from tests.helpers.tiers.demo import get, read_readme_inventory
 
 MESOSCTL = (sys.executable, "-m", "mesosctl")
 HOST = "10.0.0.11"
@@ -53,13 +53,14 @@ def up(folder: Path) -> None:
 
 def _show_host_files(folder: Path) -> None:
     """Print the main lines of one host's files, and what another proxy changes there."""
-    print(f"So the demo renders the README's inventory, and runs an app on this machine.\n\n{four_lines()}", end="")
-    before = _render(folder / "hosts", four_lines())
+    inventory = read_readme_inventory()
+    print(f"So the demo renders the README's inventory, and runs an app on this machine.\n\n{inventory}", end="")
+    before = _render(folder / "hosts", inventory)
     print(f"\nExcerpts of what `bootstrap` would write to {HOST}; all files are in {folder / 'hosts'}")
     for path, pattern in EXCERPTS.items():
         print(f"/{path}", *(line for line in before[path] if re.match(pattern, line)), sep="\n    ")
 
-    after = _render(folder / "other-proxy", four_lines().replace("proxy.example.com", "new.example.com"))
+    after = _render(folder / "other-proxy", inventory.replace("proxy.example.com", "new.example.com"))
     print("\nWith the proxy new.example.com instead, the first change in each file is:")
     for path, lines in before.items():
         # Placeholders for keys and passwords may differ too.
