@@ -18,7 +18,7 @@ from mesosctl import dev
 from tests.helpers.tiers.demo import get, read_readme_inventory
 
 MESOSCTL = (sys.executable, "-m", "mesosctl")
-HOST = "10.0.0.11"
+HOST = "172.30.0.11"
 EXCERPTS = {
     "etc/profile.d/proxy.sh": r"export https?_proxy",
     "etc/apt/apt.conf.d/90mesosctl-proxy": r"Acquire::https?::Proxy ",

@@ -21,7 +21,7 @@ def test_an_app_answers_until_the_demo_is_removed(tmp_path: Path) -> None:
 
     try:
         screen = demo("up", folder)
-        for line in ("server.3=10.0.0.13", "MESOS_quorum=2", "+ export http_proxy=http://new.example.com:8080/"):
+        for line in ("server.3=172.30.0.13", "MESOS_quorum=2", "+ export http_proxy=http://new.example.com:8080/"):
             assert line in screen
 
         [url] = re.findall(r"The app: +(\S+)", screen)
