@@ -41,20 +41,12 @@ An editor with the YAML language server completes and checks a file whose first 
 
 ## Words on this page
 
-| word | meaning |
-| --- | --- |
-| Marathon | The server that stores your definitions, and starts and restarts what they describe. |
-| agent | A host of the cluster that runs apps and jobs. |
-| instance | One of the copies of an app. |
-| task | The process or container that an instance currently runs. A restart replaces the task. |
-| sandbox | A new, empty directory on the agent for each task. A command starts there, and its logs are kept there. |
-| ingress | The cluster's load balancer, which serves apps at their host names. |
-| inventory | The file in which the cluster's operator lists its hosts and settings. |
+[Concepts](../concepts.md) explains terms such as agent, instance, task and sandbox.
 
 A dot in a field's name means nesting: `container.docker.image` is `image` in `docker` in `container`, and
-`healthChecks.path` is `path` in each item of the list `healthChecks`. `NAME` stands for a name that you choose. A
-nested field that is *required* is needed only if you write the mapping around it. Most examples are parts of a
-definition, to add to yours.
+`healthChecks.path` is `path` in each item of the list `healthChecks`. `NAME` stands for a name that you choose. Fields
+are optional unless they are marked as *required*, and a nested one is needed only if you write the mapping around it.
+Most examples are parts of a definition, to add to yours.
 
 If you know Docker Compose or Kubernetes, see
 [which field replaces each of their keys](../migrating.md#from-compose-or-kubernetes).
@@ -149,8 +141,6 @@ def render_topic(kind, topic):
             facts += " Required."
         elif entry.default_in_words:
             facts += f" Default: {entry.default_in_words}."
-        else:
-            facts += " Optional."
 
         if field.example:
             heading = f"#### {name}" if kind == "app" else f"#### {name} of a {kind}"
