@@ -30,9 +30,9 @@ from mesosctl.operations import port_filters, proxy_gate, record
 from mesosctl.operations.dependents.listing import may_run
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.preparation import prepare_cluster_for_run
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import refuse
 from mesosctl.resources.program import STATE_DIR, Mode
 from mesosctl.resources.types import Command, Resource, Service, concerns_foreign_service
 from mesosctl.settings.mask import Mask

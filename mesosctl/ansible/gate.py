@@ -32,11 +32,11 @@ from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import port_filters, record, runner
 from mesosctl.operations.context import CONTROL_MACHINE, ClusterReader
 from mesosctl.operations.events import Events
-from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.setup.bootstrap import Bootstrap, describe_exposure
 from mesosctl.operations.upgrade import implicit
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import SafetyRefusal, refuse
 from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list

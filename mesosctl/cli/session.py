@@ -46,10 +46,10 @@ from mesosctl.cli.proxy_questions import ProxyQuestions
 from mesosctl.cli.screen import Fields, echo, print_cluster_name
 from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
+from mesosctl.engine.renamed_cluster import FolderChange, finish_renaming, follow_renaming
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
-from mesosctl.inspection.renamed_cluster import FolderChange, finish_renaming, follow_renaming
 from mesosctl.inspection.seen_certificates import record_certificate_expiry
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
@@ -63,8 +63,8 @@ from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.events import Events, PlanOutdated
 from mesosctl.operations.proxy_gate import LoginRefusal
-from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import SafetyRefusal
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.support import work_clock
 from mesosctl.tasks import STAGES, Stage
@@ -246,7 +246,7 @@ class Session(Events):
         This machine caches the record. With `only_if_behind`, the servers are asked at most once in a session, and only
         if the cached record is evidently incomplete. If `server_facts` is given, the servers' facts are added to it.
         """
-        from mesosctl.inspection.catch_up import catch_up, is_cache_incomplete
+        from mesosctl.engine.catch_up import catch_up, is_cache_incomplete
 
         self._ensure_own_state_folder()
         if only_if_behind and (self._has_caught_up or not is_cache_incomplete(self.cluster)):
@@ -278,7 +278,7 @@ class Session(Events):
         Two clusters end up with the same folder if they have the same name. In that case, this cluster gets a new
         folder.
         """
-        from mesosctl.inspection.catch_up import separate_state_folder
+        from mesosctl.engine.catch_up import separate_state_folder
 
         if note := separate_state_folder(self.cluster):
             self.warn(f"note: {note}")

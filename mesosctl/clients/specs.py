@@ -13,11 +13,11 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 
+from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.clients.answers import AppOrPod, QueueAnswer, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance, build_states
-from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.shared.marathon_model.own_labels import RESTARTED, SUSPENDED

@@ -12,7 +12,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.definitions.files import Definition, assign_id, read
 from mesosctl.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError

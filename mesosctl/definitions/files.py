@@ -20,7 +20,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
-from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.definitions.file_text import parse_file_content
 from mesosctl.definitions.folders import list_files
 from mesosctl.definitions.foreign import refuse_foreign

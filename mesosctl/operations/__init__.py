@@ -13,7 +13,7 @@ read first.
     change_log.py     what the operation has changed so far
     workflow.py       applies steps, and calls `hooks.py` between them
     stage_guard.py    lets `regressions/` check between the steps that the cluster still works
-    gate.py           runs the safety checks of those steps; `refusals.py` turns their problems into an error
+    gate.py           runs the safety checks of those steps
     preparation.py    adds the keys, secrets and software that the steps need
     record.py         stores the cluster record on the hosts of ZooKeeper and the masters
     port_filters.py   updates the addresses in the port filters of hosts that a run leaves out

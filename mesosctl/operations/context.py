@@ -33,11 +33,11 @@ from mesosctl.model.report import HostFailure, HostReport, Report, ReportListene
 from mesosctl.operations import gate, workflow
 from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.events import Events
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.stage_counter import StageCounter
 from mesosctl.operations.stage_guard import LazyGuard
 from mesosctl.operations.survey import Survey
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import refuse
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.safety_checks import identity

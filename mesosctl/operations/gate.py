@@ -20,9 +20,9 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Host
 from mesosctl.operations import hooks
 from mesosctl.operations.parts import package_removals
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun

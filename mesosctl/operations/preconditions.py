@@ -14,8 +14,8 @@ from mesosctl.inspection.status import disasters
 from mesosctl.model import Host, Role
 from mesosctl.operations.base import Precondition
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import host_list
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.quorum import VOTER_ROLES, get_quorum

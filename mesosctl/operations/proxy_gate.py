@@ -16,8 +16,8 @@ from mesosctl.inspection.proxy import proxy_answers, proxy_losses, proxy_present
 from mesosctl.inspection.proxy.proxy_losses import LostSource
 from mesosctl.model import Host, Proxy, ProxyUrl
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem, merge_problems
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.common.proxy_url import format_login
 from mesosctl.tasks.proxy_overrides.commands import is_new_with_overrides

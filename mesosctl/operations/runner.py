@@ -41,12 +41,12 @@ from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents.listing import may_run
 from mesosctl.operations.dependents.rule import Dependents
-from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.regressions import baseline
 from mesosctl.operations.stage_guard import LazyGuard, RunStopped, StageGuard
 from mesosctl.operations.survey import Survey
 from mesosctl.operations.tls_warnings import list_tls_warnings
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import SafetyRefusal, refuse
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural

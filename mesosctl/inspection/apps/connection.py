@@ -146,8 +146,8 @@ class ClusterConnection(ClusterApis):
         Only the first call fetches anything, and later calls return the same cluster. Nothing is fetched if the cluster
         is not secured, or if the user has supplied the CA with `--ca-file`.
         """
-        from mesosctl.inspection.catch_up import catch_up, separate_state_folder
-        from mesosctl.inspection.renamed_cluster import follow_renaming
+        from mesosctl.engine.catch_up import catch_up, separate_state_folder
+        from mesosctl.engine.renamed_cluster import follow_renaming
         from mesosctl.inventory.load import load_inventory
 
         if self._ca_file or not cluster.vault:

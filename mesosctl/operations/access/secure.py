@@ -28,7 +28,7 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_f
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.events import Events
 from mesosctl.operations.preconditions import require_all_hosts_selected, require_reachable
-from mesosctl.operations.refusals import refuse
+from mesosctl.problems.refusals import refuse
 from mesosctl.security import vault
 from mesosctl.tasks.common import has_generated_zookeeper_credentials, zookeeper_logins
 from mesosctl.tasks.mesos.logins import is_generated

@@ -26,8 +26,8 @@ from mesosctl.inspection.apps.access import detect_cluster_services
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import list_in_progress
 from mesosctl.inspection.apps.secrets import find_unusable_secrets
-from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import SafetyRefusal
 from mesosctl.shared.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 from mesosctl.support.snippets import format_snippet

@@ -25,8 +25,8 @@ from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.known_users import fetch_current_users
 from mesosctl.operations.local import LocalOperation
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage.volume_reading import Pause
+from mesosctl.problems.refusals import refuse
 from mesosctl.security import users
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.monitoring import last_backup

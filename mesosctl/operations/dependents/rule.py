@@ -17,7 +17,7 @@ from mesosctl.operations.base import Impact
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import before, docker_restart, listing
 from mesosctl.operations.dependents.listing import Listing, WorkingApp
-from mesosctl.operations.refusals import refuse
+from mesosctl.problems.refusals import refuse
 
 
 @dataclass

@@ -12,7 +12,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Collection, Iterable, Mapping
 
-from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.operations.dependents.listing import Json
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model import App, ModelError, RunSpec, parse_app, parse_pod

@@ -23,8 +23,8 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_f
 from mesosctl.operations.patch import batches, needs, planning, spreading, turn
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.status import HostStatus
 

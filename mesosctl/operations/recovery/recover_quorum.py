@@ -41,9 +41,9 @@ from mesosctl.operations.hosts import remove
 from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
-from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.storage import lost_volumes, volume_moves
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import SafetyRefusal, refuse
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.support.text import host_list
 from mesosctl.tasks import components

@@ -28,8 +28,8 @@ from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.recovery.recover_quorum import RETRY_ADVICE, fetch_server_states
-from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import SafetyRefusal, refuse
 from mesosctl.support.text import host_list
 from mesosctl.tasks.zookeeper import minority
 from mesosctl.tasks.zookeeper.minority import Minority

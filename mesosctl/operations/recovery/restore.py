@@ -44,13 +44,13 @@ from mesosctl.operations.parts import services
 from mesosctl.operations.preconditions import require_reachable
 from mesosctl.operations.recovery import orphaned_workloads, outgrowing
 from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
-from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.operations.storage import fill_cost
 from mesosctl.operations.storage.fill_cost import Fill, FillCost
 from mesosctl.operations.storage.volume_data import locate_previous_contents
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import SafetyRefusal
 from mesosctl.support.text import list_some
 from mesosctl.tasks.safety_checks import runtime, zookeeper_state
 from mesosctl.transport import TransportError

@@ -29,7 +29,7 @@ from mesosctl.operations.parts import services
 from mesosctl.operations.preconditions import require_reachable
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.restore import check_login
-from mesosctl.operations.refusals import refuse
+from mesosctl.problems.refusals import refuse
 
 RETRY_ADVICE = "Run the same command again."
 """The advice that is shown if a host fails."""

@@ -26,11 +26,11 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_f
 from mesosctl.operations.parts import key_files
 from mesosctl.operations.parts.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import require_intact_data
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy, remaining_overrides
 from mesosctl.operations.upgrade import canary, implicit, libraries
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.firewall import open_cluster, site_services

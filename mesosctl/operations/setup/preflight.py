@@ -22,9 +22,9 @@ from mesosctl.model import Host
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.parts import package_removals
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.workflow import build_bootstrap_steps
 from mesosctl.problems import Problem, Severity, merge_problems
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
 

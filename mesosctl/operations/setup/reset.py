@@ -31,13 +31,13 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.model.report import Report
-from mesosctl.operations import refusals, workflow
+from mesosctl.operations import workflow
 from mesosctl.operations.access.operator_key import find_locked_out_hosts
 from mesosctl.operations.agents.workloads_at_risk import list_holdings_at_risk
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import mounted_folders
-from mesosctl.problems import Problem
+from mesosctl.problems import Problem, refusals
 from mesosctl.resources.program import STATE_DIR, format_entries
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.support.text import host_list

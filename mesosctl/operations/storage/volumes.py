@@ -21,8 +21,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage import mounted_folders
+from mesosctl.problems.refusals import refuse
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import host_list, plural
 

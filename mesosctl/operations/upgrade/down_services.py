@@ -17,10 +17,10 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Action, Report, Status
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade.steps import find_services_meant_to_run
 from mesosctl.operations.upgrade.voters import HostService, add_server_statuses, find_active, find_down, list_voters
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.status import HostStatus

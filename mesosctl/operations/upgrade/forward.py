@@ -19,9 +19,9 @@ from mesosctl.operations.access import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.preconditions import require_spare_voter
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, choice, host_settings, libraries, package_versions, voters
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.problems.refusals import refuse
 from mesosctl.tasks.earlier_releases import controller_children
 from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
 from mesosctl.tasks.safety_checks import downgrade

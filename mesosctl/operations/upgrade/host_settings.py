@@ -19,9 +19,9 @@ from mesosctl.model.report import Action, Report, Status
 from mesosctl.operations import membership, proxy_gate, workflow
 from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.operations.upgrade.package_versions import SOFTWARE
+from mesosctl.problems.refusals import SafetyRefusal, refuse
 from mesosctl.resources.types import Resource, concerns_foreign_service
 from mesosctl.support.text import host_list
 from mesosctl.tasks import components

@@ -13,8 +13,8 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts.runtime import InstalledRuntime
 from mesosctl.model.distribution import Bundle
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos.package import find_bundle, find_installed_runtime

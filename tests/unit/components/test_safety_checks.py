@@ -19,8 +19,8 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import Tarball
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import refuse
 from mesosctl.tasks import safety_checks
 
 ZOOKEEPER, AGENT = frozenset({Role.ZOOKEEPER}), frozenset({Role.AGENT})

@@ -31,8 +31,8 @@ from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Mesos, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, Status
-from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import refuse
 from mesosctl.resources.program import PLAN
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Service

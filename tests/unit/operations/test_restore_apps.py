@@ -17,9 +17,9 @@ from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.recovery.apps import comeback, refill, secrets
 from mesosctl.operations.recovery.apps.operation import AppPlan, PreviousData, RestoreApps, RestoreAppsPlan
-from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.problems.accepted import Accepted
+from mesosctl.problems.refusals import SafetyRefusal
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.shared.marathon_model.answers.residents import Resident, SiteVolume, VolumeSite
 from tests.helpers.recordings import recorded

@@ -18,10 +18,10 @@ from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.runner import check_only, perform
 from mesosctl.operations.setup.bootstrap import Bootstrap
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.problems.refusals import refuse
 from mesosctl.security import vault
 from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.refusing_checks import DANGER, assert_each_check_stops

@@ -9,9 +9,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.engine import catch_up
 from mesosctl.errors import ExitCode
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.inspection import catch_up
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
 from mesosctl.inspection.ssh_keys import KeyOccurrence, KeySearch, Section
 from mesosctl.inventory import load

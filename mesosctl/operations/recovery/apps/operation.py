@@ -35,7 +35,6 @@ from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
 from mesosctl.operations.recovery.apps.refill import Refill, RefillPlan
 from mesosctl.operations.recovery.apps.secrets import ComparedSecret, SecretState
 from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
-from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage import fill_cost
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill, FillCost
 from mesosctl.operations.storage.lost_volumes import select_held
@@ -43,6 +42,7 @@ from mesosctl.operations.storage.volume_data import locate_previous_contents
 from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import LostVolume, Resident
 from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import NamedTuple
 
+from mesosctl.engine.catch_up import gather_verified_facts
 from mesosctl.engine.lock import refuse_if_locked
 from mesosctl.errors import RefusedError
-from mesosctl.inspection.catch_up import gather_verified_facts
 from mesosctl.inventory.load import read
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import DeclaredCluster
