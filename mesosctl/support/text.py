@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -213,3 +214,8 @@ def _format_range(first: str, last: str) -> str:
 def _follows(before: str, after: str) -> bool:
     """Return whether the number `after` is `before` plus one, with the same zero padding."""
     return int(after) == int(before) + 1 and (len(after) == len(before) or not before.startswith("0"))
+
+
+def encode_text(text: str) -> str:
+    """Return a text in base64, because a file need not be in UTF-8."""
+    return base64.b64encode(text.encode(errors="surrogateescape")).decode()

@@ -112,7 +112,7 @@ def get_stage(name: str) -> Stage:
 
 MODULES = {
     "balancers": "packages.balancers",
-    "docker": "docker.engine",
+    "docker": "docker_engine",
     "docker_repository": "docker.repository",
     "extra_packages": "packages.extra",
     "firewall": "firewall.opening",

@@ -13,17 +13,17 @@ from collections.abc import Iterable, Iterator
 from mesosctl.facts import Facts
 from mesosctl.model.shared_files import DATA_ROOT_DROP_IN
 from mesosctl.resources.program import STATE_DIR, read_compact_script
+from mesosctl.support.text import encode_text
 from mesosctl.tasks.docker import container_probe, daemon_json, restart
 from mesosctl.tasks.docker.daemon_change import DaemonChange
 from mesosctl.tasks.docker.daemon_json import Settings
 from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, MIRRORS, Needs, find_competing_flag, get_key
 from mesosctl.tasks.docker.daemon_state import DaemonState
-from mesosctl.tasks.proxy_overrides import commands as proxy_edits
 from mesosctl.templates.filters import sh
 
 
 def _encode(text: str | None) -> str:
-    return "-" if text is None else sh(proxy_edits.encode_text(text))
+    return "-" if text is None else sh(encode_text(text))
 
 
 class DaemonScript:

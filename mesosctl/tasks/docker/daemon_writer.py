@@ -8,9 +8,10 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster
 from mesosctl.model.purpose import Brief, Purpose, Topic
 from mesosctl.model.shared_files import DATA_ROOT_DROP_IN
 from mesosctl.resources.file_command import FileCommand
@@ -21,7 +22,6 @@ from mesosctl.tasks.docker import container_probe, daemon_json, daemon_notes, re
 from mesosctl.tasks.docker.daemon_change import DaemonChange, plan_first_start, plan_reset
 from mesosctl.tasks.docker.daemon_keys import DATA_ROOT, LIVE_RESTORE, Needs
 from mesosctl.tasks.docker.daemon_script import DaemonScript
-from mesosctl.tasks.proxy_overrides import commands as proxy_edits
 
 _ScriptFactory = Callable[[Facts, DaemonChange, str | None], DaemonScript]
 
@@ -34,14 +34,23 @@ _LIVE_RESTORE_PURPOSE = Purpose(
 )
 
 
-def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: DaemonChange) -> list[Resource]:
+class ProxyEdit(NamedTuple):
+    """An edit with which an earlier stage disables an older proxy in daemon.json."""
+
+    text: str
+    """The file's content afterwards."""
+    done_test: str
+    """A shell command that succeeds once the edit has been made."""
+
+
+def build_change_resources(facts: Facts, change: DaemonChange, proxy_edit: ProxyEdit | None) -> list[Resource]:
     """Return the command that makes a change, or nothing if the facts already show that the host needs none."""
     engine = facts.docker_engine
     if change.old == change.new and not (change.needs or change.new.declared or engine.pending_change):
         return []
 
     script = DaemonScript(facts, change, engine.settings)
-    check, apply = _format_scripts(cluster, host, facts, change, DaemonScript)
+    check, apply = _format_scripts(facts, change, proxy_edit, DaemonScript)
 
     # An empty engine serves nobody, and must have moved before the rest of the stage loads images into it.
     moves_at_once = bool(change.list_keys(Needs.NO_DATA)) and not engine.has_data
@@ -59,14 +68,14 @@ def build_change_resources(cluster: Cluster, host: Host, facts: Facts, change: D
     return [command, *(make_note(*note) for note in daemon_notes.list_notes(engine, change))]
 
 
-def build_first_start(cluster: Cluster, host: Host, facts: Facts, change: DaemonChange) -> list[Resource]:
+def build_first_start(facts: Facts, change: DaemonChange, proxy_edit: ProxyEdit | None) -> list[Resource]:
     """Return the command that follows an engine's installation, and reverts `docker.settings` if they do not work."""
     engine = facts.docker_engine
     if engine.path or not change.new.declared:
         return []
 
     preamble = _make_first_start_script(facts, change, engine.settings).preamble
-    check, apply = _format_scripts(cluster, host, facts, change, _make_first_start_script)
+    check, apply = _format_scripts(facts, change, proxy_edit, _make_first_start_script)
     is_running = f"daemon_pid >/dev/null && answers && {check}"
     # An engine that its package has started needs only the test.
     shortcut = f'if {is_running} && starts_container; then rm -f "$UNTESTED"; exit; fi\n'
@@ -109,19 +118,17 @@ def _make_first_start_script(facts: Facts, change: DaemonChange, text: str | Non
 
 
 def _format_scripts(
-    cluster: Cluster, host: Host, facts: Facts, change: DaemonChange, make_script: _ScriptFactory
+    facts: Facts, change: DaemonChange, proxy_edit: ProxyEdit | None, make_script: _ScriptFactory
 ) -> tuple[str, str]:
     """Return the check and the transaction, for whichever text the file has when they run."""
     script = make_script(facts, change, facts.docker_engine.settings)
     check, apply = script.format_check(), script.format_transaction()
 
-    # An earlier stage disables an older proxy in the file, unless `--limit` skips that stage.
-    for edit in proxy_edits.list_edits(cluster, host, facts):
-        if edit.changes and edit.file.path == facts.docker_engine.config:
-            edited = make_script(facts, _adopt_proxies(change, edit.text), edit.text)
-            is_edited = proxy_edits.format_done_test(edit)
-            check = f"if {is_edited}; then {edited.format_check()}; else {check}; fi"
-            apply = f"if {is_edited}; then {edited.format_transaction()}; else {apply}; fi"
+    # `--limit` may skip the stage that makes the edit.
+    if proxy_edit:
+        edited = make_script(facts, _adopt_proxies(change, proxy_edit.text), proxy_edit.text)
+        check = f"if {proxy_edit.done_test}; then {edited.format_check()}; else {check}; fi"
+        apply = f"if {proxy_edit.done_test}; then {edited.format_transaction()}; else {apply}; fi"
     return check, apply
 
 

@@ -22,10 +22,10 @@ from mesosctl.tasks.docker.first_start import build_protection
 from mesosctl.tasks.docker.repository import choose_engine_source, find_engine_origin, get_distribution_package
 from mesosctl.templates.filters import sh
 
-TITLE = "Docker engine"
 
-
-def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def resources(
+    cluster: Cluster, host: Host, facts: Facts, proxy_edit: daemon_writer.ProxyEdit | None = None
+) -> list[Resource]:
     """Return the resources for a host's Docker engine.
 
     A host that is not an agent gets no engine. Its resources only remove any setup of Docker's `live-restore` that
@@ -37,8 +37,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     awaits_settings = False
     if not (daemon_json.is_unmanaged(cluster) or daemon_change.find_file_error(cluster, facts.docker_engine)):
         change = daemon_change.plan_change(cluster, host, facts)
-        desired = daemon_writer.build_change_resources(cluster, host, facts, change)
-        first_start = daemon_writer.build_first_start(cluster, host, facts, change)
+        desired = daemon_writer.build_change_resources(facts, change, proxy_edit)
+        first_start = daemon_writer.build_first_start(facts, change, proxy_edit)
         for_reset = daemon_writer.build_reset_resources(cluster, facts)
         awaits_settings = any(key != LIVE_RESTORE for key in change.needs)
     elif host.has(Role.AGENT) and cluster.merge_docker_settings(host):

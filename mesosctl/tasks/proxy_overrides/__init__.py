@@ -1,11 +1,9 @@
 """Disables the older proxy settings that would override mesosctl's, and restores them.
 
-    syntax.py, shell_syntax.py   find the settings of shells and Docker; `proxy_tools/` has the other parsers
-    kinds.py                     says for each kind of file how it is parsed, and what happens to its settings
-    edits.py                     computes the new text
-    bypass_lists.py              adds the cluster's entries to an older no_proxy
-    commands.py, commands.sh     write that text, and the note with which the edit is undone
-    former_files.py, .sh         keep the rest of a profile or a Docker drop-in that has the name of ours
-
-This is not a part of `proxy/`, because `docker/` edits daemon.json too and must know what happens to that file.
+syntax.py, shell_syntax.py   find the settings of shells and Docker; `proxy_tools/` has the other parsers
+kinds.py                     says for each kind of file how it is parsed, and what happens to its settings
+edits.py                     computes the new text
+bypass_lists.py              adds the cluster's entries to an older no_proxy
+commands.py, commands.sh     write that text, and the note with which the edit is undone
+former_files.py, .sh         keep the rest of a profile or a Docker drop-in that has the name of ours
 """

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import shlex
 from dataclasses import replace
@@ -12,6 +11,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.program import STATE_DIR, read_compact_script
 from mesosctl.resources.types import Command, Resource
+from mesosctl.support.text import encode_text
 from mesosctl.tasks.proxy_overrides import edits
 from mesosctl.tasks.proxy_overrides.edits import FileEdit
 from mesosctl.tasks.proxy_overrides.kinds import KINDS
@@ -103,8 +103,3 @@ def format_script(script: str, variables: dict[str, str]) -> str:
     """Return a script of this package, after a line that sets its variables."""
     assignments = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
     return f"{assignments}\n{read_compact_script(f'tasks/proxy_overrides/{script}')}"
-
-
-def encode_text(text: str) -> str:
-    """Return a text in base64, because a file need not be in UTF-8."""
-    return base64.b64encode(text.encode(errors="surrogateescape")).decode()

@@ -15,6 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.proxy_overrides import CandidateFile, FormerFile
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.types import Command, File, FileReverted, Resource
+from mesosctl.support.text import encode_text
 from mesosctl.tasks.proxy_overrides import commands, edits
 from mesosctl.tasks.proxy_overrides.syntax import VARIABLE
 
@@ -142,7 +143,7 @@ def _build_command(former: FormerFile, ours: Resource, action: str, text: str, *
     return Command(
         name=f"{action} {former.copy_path}",
         check=preamble + check,
-        apply=f"{preamble}text={commands.encode_text(text)}\n{apply}",
+        apply=f"{preamble}text={encode_text(text)}\n{apply}",
         notify=ours.notify,
         purpose=Purpose(Topic.SYSTEM, action, action, subject=former.copy_path),
     )
