@@ -139,7 +139,7 @@ diff_option = click.option("--diff", is_flag=True, help="Show changes to files a
 
 
 def _parse_variables(ctx: click.Context, param: click.Parameter, arguments: tuple[str, ...]) -> Mapping[str, str]:
-    from mesosctl.definitions.variables import parse_variables
+    from mesosctl.apps.definitions.variables import parse_variables
 
     return {} if ctx.resilient_parsing else parse_variables(arguments)
 

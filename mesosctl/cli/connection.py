@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from mesosctl.apps.inspection.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 from mesosctl.cli.screen import print_cluster_name
-from mesosctl.inspection.apps.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem

@@ -17,8 +17,8 @@ from mesosctl.errors import ExitCode
 
 # These are imported only for type checking, so that commands on apps start without the code that works on hosts.
 if TYPE_CHECKING:
-    from mesosctl.inspection.apps.connection import ClusterConnection
-    from mesosctl.operations.apps import base as marathon
+    from mesosctl.apps.inspection.connection import ClusterConnection
+    from mesosctl.apps.operations import base as marathon
     from mesosctl.operations.base import P, R
     from mesosctl.operations.local import LocalOperation
 

@@ -15,9 +15,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from mesosctl.apps.inspection.waiting import fetch_app_states
 from mesosctl.cli.connection import connect
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.waiting import fetch_app_states
 from mesosctl.lab import Lab
 from mesosctl.support.polling import wait_until
 from tests.chaos.__main__ import End, hosts, on_signals

@@ -55,7 +55,7 @@ def mesosctl(
 @cache
 def _server() -> BaseContext:
     package = Path(cli.__file__).parents[1]
-    parts = ("cli", "operations", "inspection", "tasks")
+    parts = ("cli", "apps", "operations", "inspection", "tasks")
     files = (file for part in parts for file in (package / part).rglob("[!_]*.py"))
     modules = [".".join(file.relative_to(package.parent).with_suffix("").parts) for file in files]
 

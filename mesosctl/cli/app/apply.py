@@ -1,12 +1,20 @@
 """Defines `mesosctl app apply`, which makes Marathon's apps, pods, groups and jobs match the user's files.
 
-If the new versions do not work, the change is rolled back. The work is done in `operations/apps/apply.py`.
+If the new versions do not work, the change is rolled back. The work is done in `apps/operations/apply.py`.
 """
 
 from __future__ import annotations
 
 import click
 
+from mesosctl.apps.definitions.variables import Variables
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.apply import ApplyApps, ApplyPlan, read_definitions_to_apply
+from mesosctl.apps.operations.events import AppEvent, AppsOutcome
+from mesosctl.apps.operations.jobs import JobApplied
+from mesosctl.apps.operations.plans import ChangeKind, SpecChange
+from mesosctl.apps.operations.release_plan import GroupChange
+from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.cli.app.options import CommandWithFiles, force_option, release_options, rollback_option
 from mesosctl.cli.common import var_option, yes_option
 from mesosctl.cli.envelope import with_output_document
@@ -16,15 +24,7 @@ from mesosctl.cli.output.jobs import ApplyJobsView, GroupJobsReport
 from mesosctl.cli.output.verdict import accept_mistake_option, build_findings_document
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, read_definitions_to_apply
-from mesosctl.operations.apps.events import AppEvent, AppsOutcome
-from mesosctl.operations.apps.jobs import JobApplied
-from mesosctl.operations.apps.plans import ChangeKind, SpecChange
-from mesosctl.operations.apps.release_plan import GroupChange
-from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(cls=CommandWithFiles, short_help="Create or update apps from files, and roll back on failure.")

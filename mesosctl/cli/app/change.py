@@ -4,6 +4,13 @@ from __future__ import annotations
 
 import click
 
+from mesosctl.apps.definitions.variables import Variables
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.instances import AwaitApps, KillInstance, KillPlan
+from mesosctl.apps.operations.plans import AppsPlan, ChangeKind, SpecChange
+from mesosctl.apps.operations.restart import RestartApps
+from mesosctl.apps.operations.tracking import WaitOptions
+from mesosctl.apps.operations.update import ScaleApp, UpdateApp, UpdatePlan
 from mesosctl.cli.app.options import (
     deployment_options,
     force_option,
@@ -20,14 +27,7 @@ from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.instances import AwaitApps, KillInstance, KillPlan
-from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
-from mesosctl.operations.apps.restart import RestartApps
-from mesosctl.operations.apps.tracking import WaitOptions
-from mesosctl.operations.apps.update import ScaleApp, UpdateApp, UpdatePlan
 from mesosctl.support.text import plural
 
 

@@ -1,12 +1,16 @@
 """Defines `mesosctl app destroy`, which stops apps, pods or whole groups, and deletes their definitions.
 
-This module only parses arguments and prints the plan. The work is done in `operations/apps/destroy.py`.
+This module only parses arguments and prints the plan. The work is done in `apps/operations/destroy.py`.
 """
 
 from __future__ import annotations
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.destroy import DestroyApps, DestroyPlan
+from mesosctl.apps.operations.events import AppEvent
+from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.cli.app.options import deployment_options, force_option
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import complete_id
@@ -17,10 +21,6 @@ from mesosctl.cli.output.verdict import show_consequences
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.destroy import DestroyApps, DestroyPlan
-from mesosctl.operations.apps.events import AppEvent
-from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Stop apps and delete their definitions.")

@@ -1,6 +1,6 @@
 """Defines `mesosctl app exec`, which runs a command or a shell inside a running instance of an app or pod.
 
-`operations/apps/exec.py` chooses the instance, and `terminal.py` connects the command to this process's streams.
+`apps/operations/exec.py` chooses the instance, and `terminal.py` connects the command to this process's streams.
 """
 
 from __future__ import annotations
@@ -9,13 +9,13 @@ import shlex
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.exec import SHELL, CannotRunError, find_exec_target
 from mesosctl.cli.app.terminal import attach, has_terminal
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce_cluster, connection_options, id_argument
 from mesosctl.cli.screen import echo, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.exec import SHELL, CannotRunError, find_exec_target
 from mesosctl.support.text import printable
 
 

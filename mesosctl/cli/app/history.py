@@ -1,7 +1,7 @@
 """Defines `mesosctl app history`, which lists the versions of an app or pod and the events of its instances.
 
 The command prints two tables. The first shows who changed what in each version, and the second shows other events, such
-as crashes. The data come from `inspection/apps/history.py`.
+as crashes. The data come from `apps/inspection/history.py`.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.diff import format_old_and_new
+from mesosctl.apps.inspection.history import AppHistory, SpecVersion, fetch_history
 from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.output.times import format_age
 from mesosctl.cli.screen import echo, render
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import format_old_and_new
-from mesosctl.inspection.apps.history import AppHistory, SpecVersion, fetch_history
 
 if TYPE_CHECKING:
     from mesosctl.clients.answers import EventAnswer

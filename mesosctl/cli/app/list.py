@@ -11,11 +11,11 @@ from collections.abc import Sequence
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.listing import ListedApp, list_apps
 from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.screen import echo, render
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.listing import ListedApp, list_apps
 from mesosctl.support.text import plural, printable
 
 _HEADING = ("ID", "STATUS", "INSTANCES", "HEALTHY", "CPUS", "MEM", "RUNS")

@@ -1,6 +1,6 @@
 """Defines `mesosctl app logs`, which prints and follows the output of the instances of an app or pod.
 
-`inspection/apps/log_stream.py` reads the lines, and this module prints them. If the lines of several instances could be
+`apps/inspection/log_stream.py` reads the lines, and this module prints them. If the lines of several instances could be
 confused, each line gets a coloured label that names its instance.
 """
 
@@ -11,15 +11,15 @@ from contextlib import suppress
 
 import click
 
+from mesosctl.apps.inspection.causes.buffering import explain_missing_output
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.log_selection import LogSelection
+from mesosctl.apps.inspection.log_stream import LogItem, LogLines, LogStream
+from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.screen import echo, echo_task_output
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.inspection.apps.causes.buffering import explain_missing_output
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.log_selection import LogSelection
-from mesosctl.inspection.apps.log_stream import LogItem, LogLines, LogStream
-from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
 from mesosctl.shared.log_pages import STREAMS
 from mesosctl.support.snippets import format_snippet
 from mesosctl.support.text import printable

@@ -14,10 +14,10 @@ from typing import Any, TypeVar
 
 import click
 
+from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.cli.common import dry_run_option, mark_default_timeout, quiet_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.screen import echo
-from mesosctl.operations.apps.tracking import WaitOptions
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 

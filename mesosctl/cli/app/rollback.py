@@ -1,6 +1,6 @@
 """Defines `mesosctl app rollback`, which returns to an earlier version, and `app cancel`, which undoes a deployment.
 
-The work is done in `operations/apps/rollback.py`. This module only parses arguments, and has a *view* class for each
+The work is done in `apps/operations/rollback.py`. This module only parses arguments, and has a *view* class for each
 command that prints the plan and the result. If a view's `show_change` returns True, the base class also prints the
 consequences that Marathon predicts for the change.
 """
@@ -11,6 +11,11 @@ from collections.abc import Callable
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.events import AppsOutcome
+from mesosctl.apps.operations.plans import ChangeKind, SpecChange
+from mesosctl.apps.operations.rollback import AppRollbackPlan, CancelDeployment, CancelPlan, RollBackApp
+from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.cli.app.options import deployment_options, force_option, release_options
 from mesosctl.cli.common import ignored_yes_option, yes_option
 from mesosctl.cli.connection import id_argument
@@ -22,11 +27,6 @@ from mesosctl.cli.output.verdict import accept_mistake_option, show_consequences
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.events import AppsOutcome
-from mesosctl.operations.apps.plans import ChangeKind, SpecChange
-from mesosctl.operations.apps.rollback import AppRollbackPlan, CancelDeployment, CancelPlan, RollBackApp
-from mesosctl.operations.apps.tracking import WaitOptions
 from mesosctl.support.text import plural
 
 _EFFECTS_OF_CANCELLING = {

@@ -1,12 +1,19 @@
 """Defines `mesosctl app run`, which creates apps, pods and groups, and refuses to change existing ones.
 
-This module only parses arguments and prints the plan and the result. The work is done in `operations/apps/run.py`.
+This module only parses arguments and prints the plan and the result. The work is done in `apps/operations/run.py`.
 """
 
 from __future__ import annotations
 
 import click
 
+from mesosctl.apps.definitions.variables import Variables
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.events import AppsOutcome
+from mesosctl.apps.operations.plans import ChangeKind, SpecChange
+from mesosctl.apps.operations.release_plan import ReleasePlan
+from mesosctl.apps.operations.run import RunApps, read_definitions_to_run
+from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.cli.app.options import force_option, release_options
 from mesosctl.cli.common import ignored_yes_option, var_option
 from mesosctl.cli.envelope import with_output_document
@@ -14,14 +21,7 @@ from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import echo
-from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.events import AppsOutcome
-from mesosctl.operations.apps.plans import ChangeKind, SpecChange
-from mesosctl.operations.apps.release_plan import ReleasePlan
-from mesosctl.operations.apps.run import RunApps, read_definitions_to_run
-from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Create new apps from files, a command or a Docker image.")

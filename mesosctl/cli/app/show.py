@@ -1,6 +1,6 @@
 """Defines `mesosctl app show`, which prints the state, addresses, problems and definition of one app or pod.
 
-The data come from `inspection/apps/details.py`. With `--output json` or `yaml`, the command prints:
+The data come from `apps/inspection/details.py`. With `--output json` or `yaml`, the command prints:
 
 - by default: {"app" or "pod": as Marathon shows it, "queue": its item of the launch queue or null}
 - with `--version VERSION`: {"app" or "pod": the definition}
@@ -11,14 +11,14 @@ from __future__ import annotations
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.deployments import describe_setback
+from mesosctl.apps.inspection.details import AppDetails, fetch_details, fetch_stored_version, list_version_names
 from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.output.app_access import format_access, format_access_warnings, format_log_excerpt
 from mesosctl.cli.output.times import format_age, format_ago
 from mesosctl.cli.screen import echo, format_yaml, render
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.deployments import describe_setback
-from mesosctl.inspection.apps.details import AppDetails, fetch_details, fetch_stored_version, list_version_names
 from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
 
 STATUS_COLOURS = {

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.apps.operations.plans import AppsPlan
 from mesosctl.cli.backup.check import check_option
 from mesosctl.cli.backup.files import (
     SaveView,
@@ -44,7 +45,6 @@ from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError, UsageError
-from mesosctl.operations.apps.plans import AppsPlan
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
 from mesosctl.operations.backup.generations import describe_newer_volumes

@@ -1,7 +1,7 @@
 """The commands `mesosctl nodes` and `mesosctl tasks`, which list the agents and the tasks of a cluster as tables.
 
 For CPUs, memory and disk (`RESOURCES`), both tables compare the amount that is allocated to tasks with the amount that
-is really in use. The data comes from `inspection/apps/overview.py`; this module formats it.
+is really in use. The data comes from `apps/inspection/overview.py`; this module formats it.
 
 The help text of `nodes` mentions Clusterd, which is a fork of Apache Mesos.
 """
@@ -13,11 +13,8 @@ from dataclasses import asdict
 
 import click
 
-from mesosctl.cli.common import output_option, print_table
-from mesosctl.cli.connection import complete_id, connection_options
-from mesosctl.cli.screen import echo, render
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.overview import (
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.overview import (
     RESOURCES,
     AgentOverview,
     TaskListing,
@@ -25,6 +22,9 @@ from mesosctl.inspection.apps.overview import (
     list_nodes,
     list_tasks,
 )
+from mesosctl.cli.common import output_option, print_table
+from mesosctl.cli.connection import complete_id, connection_options
+from mesosctl.cli.screen import echo, render
 from mesosctl.support.text import format_duration
 from mesosctl.transport.http import server_time
 

@@ -1,24 +1,24 @@
 """The commands `mesosctl job apply` and `mesosctl job destroy`, which change the jobs that Marathon stores.
 
-The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints the plans and results.
+The work is done in `apps/operations/jobs.py`, and `cli/output/jobs.py` prints the plans and results.
 """
 
 from __future__ import annotations
 
 import click
 
+from mesosctl.apps.definitions.files import read_all
+from mesosctl.apps.definitions.jobs import as_jobs, job_id
+from mesosctl.apps.definitions.variables import Variables
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.jobs import ApplyJobs, DestroyJobs
 from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, var_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
-from mesosctl.definitions.files import read_all
-from mesosctl.definitions.jobs import as_jobs, job_id
-from mesosctl.definitions.variables import Variables
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 
 
 @click.command(short_help="Create or update jobs and their schedules from files.")

@@ -15,20 +15,20 @@ from functools import partial
 
 import click
 
+from mesosctl.apps.definitions.jobs import job_id
+from mesosctl.apps.definitions.one_off_jobs import DEFAULT_CPUS, DEFAULT_MEM, MIN_CPUS, MIN_MEM, OneOffTask
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.job_runs import copy_output
+from mesosctl.apps.inspection.log_selection import LogSelection
+from mesosctl.apps.operations.job_run import RunJob
+from mesosctl.apps.operations.job_stop import StopJob
 from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.output.job_runs import RunJobView, StopJobView, show_remark, write_output
 from mesosctl.cli.perform import perform_on_marathon
-from mesosctl.definitions.jobs import job_id
-from mesosctl.definitions.one_off_jobs import DEFAULT_CPUS, DEFAULT_MEM, MIN_CPUS, MIN_MEM, OneOffTask
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.job_runs import copy_output
-from mesosctl.inspection.apps.log_selection import LogSelection
-from mesosctl.operations.apps.job_run import RunJob
-from mesosctl.operations.apps.job_stop import StopJob
 
 _SECONDS = click.FloatRange(min=0.1)
 _MAX_TIMEOUT_SECONDS = 10**9

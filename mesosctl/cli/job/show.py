@@ -1,12 +1,15 @@
 """The commands `mesosctl job list`, `job show` and `job history`, which show Marathon's jobs and their runs.
 
-They change nothing. `inspection/apps/job_runs.py` fetches the data, and `cli/output/job_runs.py` formats it.
+They change nothing. `apps/inspection/job_runs.py` fetches the data, and `cli/output/job_runs.py` formats it.
 """
 
 from __future__ import annotations
 
 import click
 
+from mesosctl.apps.definitions.jobs import job_id
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.job_runs import fetch_job_with_runs, list_jobs
 from mesosctl.cli.common import output_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output.job_runs import (
@@ -18,9 +21,6 @@ from mesosctl.cli.output.job_runs import (
     show_jobs,
 )
 from mesosctl.cli.screen import render
-from mesosctl.definitions.jobs import job_id
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.job_runs import fetch_job_with_runs, list_jobs
 
 
 @click.command("list")

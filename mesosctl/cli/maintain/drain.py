@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, complete_host, dry_run_option, ignored_yes_option, yes_option
 from mesosctl.cli.connection import connection_options, open_host_session
@@ -18,7 +19,6 @@ from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.draining import build_moves_document, host_options, show_moves, timeout_option
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.agents.drain import DrainAgent, DrainPlan, UndrainAgent, find_agent
 from mesosctl.operations.base import Outcome, Plan
 

@@ -10,13 +10,13 @@ from typing import Any, TypeVar
 
 import click
 
+from mesosctl.apps.operations.drain_plan import Move, Moves
 from mesosctl.cli.common import dry_run_option, mark_default_timeout, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.questions import has_terminal
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import UsageError
 from mesosctl.operations.agents.drain import TIMEOUT
-from mesosctl.operations.apps.drain_plan import Move, Moves
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 

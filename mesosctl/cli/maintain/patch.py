@@ -14,6 +14,7 @@ from typing import Any
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options, open_host_session
@@ -21,7 +22,6 @@ from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.draining import build_runs_document, describe_unmovable_tasks, timeout_option
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.patch.needs import ON_REQUEST
 from mesosctl.operations.patch.operation import Patch, Patched, PatchPlan

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.cli.common import RunOptions, accept_downgrade_option, complete_host
 from mesosctl.cli.connection import open_host_session
 from mesosctl.cli.envelope import with_output_document
@@ -22,7 +23,6 @@ from mesosctl.cli.output.transfer import show_transfer_progress
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations import membership
 from mesosctl.operations.hosts.remove import FinishDeparture, Remove, has_left_inventory, require_host
 from mesosctl.operations.hosts.replace import Replace

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.apps.access import AppAccess
-from mesosctl.inspection.apps.logs import LogExcerpt
+from mesosctl.apps.inspection.access import AppAccess
+from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 

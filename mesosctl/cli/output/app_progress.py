@@ -13,12 +13,12 @@ import time
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
+from mesosctl.apps.inspection.logs import LogExcerpt
+from mesosctl.apps.inspection.waiting import Snapshot
+from mesosctl.apps.inspection.waits import Wait
 from mesosctl.cli.output.app_access import format_log_excerpt
 from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.screen import echo, screen, wrap_message
-from mesosctl.inspection.apps.logs import LogExcerpt
-from mesosctl.inspection.apps.waiting import Snapshot
-from mesosctl.inspection.apps.waits import Wait
 from mesosctl.support.text import printable
 
 if TYPE_CHECKING:

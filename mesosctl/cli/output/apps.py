@@ -12,16 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from mesosctl.cli.output.app_access import format_access, format_access_warnings
-from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
-from mesosctl.cli.output.tasks_and_volumes import build_holdings_document, format_killed_tasks, format_released_volumes
-from mesosctl.cli.output.times import format_age
-from mesosctl.cli.output.verdict import build_verdict_document, show_consequences, show_warnings
-from mesosctl.cli.screen import Fields, echo
-from mesosctl.cli.view import MarathonView
-from mesosctl.inspection.apps.deployments import RunningDeployment
-from mesosctl.inspection.apps.waiting import Snapshot
-from mesosctl.operations.apps.events import (
+from mesosctl.apps.inspection.deployments import RunningDeployment
+from mesosctl.apps.inspection.waiting import Snapshot
+from mesosctl.apps.operations.events import (
     Advice,
     AppEvent,
     AppReport,
@@ -36,7 +29,14 @@ from mesosctl.operations.apps.events import (
     WatchBegan,
     WatchEnded,
 )
-from mesosctl.operations.apps.plans import AnyPlan, DestructionLosses, SpecChange
+from mesosctl.apps.operations.plans import AnyPlan, DestructionLosses, SpecChange
+from mesosctl.cli.output.app_access import format_access, format_access_warnings
+from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
+from mesosctl.cli.output.tasks_and_volumes import build_holdings_document, format_killed_tasks, format_released_volumes
+from mesosctl.cli.output.times import format_age
+from mesosctl.cli.output.verdict import build_verdict_document, show_consequences, show_warnings
+from mesosctl.cli.screen import Fields, echo
+from mesosctl.cli.view import MarathonView
 
 
 class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):

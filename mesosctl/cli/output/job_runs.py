@@ -12,14 +12,14 @@ from typing import Any
 
 import msgspec
 
+from mesosctl.apps.inspection.job_runs import ListedRun, describe_trouble, find_last_result, merge_runs
+from mesosctl.apps.operations.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
+from mesosctl.apps.operations.job_stop import JobStopPlan
+from mesosctl.apps.operations.jobs import extract_definition
 from mesosctl.cli.common import print_table
 from mesosctl.cli.screen import Fields, echo, echo_task_output, format_yaml, show_would_change
 from mesosctl.cli.view import MarathonView
 from mesosctl.errors import ExitCode, MesosctlError
-from mesosctl.inspection.apps.job_runs import ListedRun, describe_trouble, find_last_result, merge_runs
-from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
-from mesosctl.operations.apps.job_stop import JobStopPlan
-from mesosctl.operations.apps.jobs import extract_definition
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
 from mesosctl.support.text import format_duration
 

@@ -11,12 +11,12 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Never
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.base import P, R
+from mesosctl.apps.operations.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
 from mesosctl.cli.common import print_table
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.base import P, R
-from mesosctl.operations.apps.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
 from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 
 _SET_MESSAGES = {

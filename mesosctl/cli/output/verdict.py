@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator
 import click
 from msgspec.structs import asdict
 
+from mesosctl.apps.operations.admission import describe_finding
 from mesosctl.cli.screen import echo
-from mesosctl.operations.apps.admission import describe_finding
 from mesosctl.shared.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
 from mesosctl.support.snippets import remove_snippets
 from mesosctl.support.text import plural

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import click
 
+from mesosctl.apps.operations.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.cli.output.tasks_and_volumes import describe_volume, format_deleted_volumes, format_volume_fate
 from mesosctl.inspection.doctor.lost_agents import format_restore_command
-from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.operations.hosts.remove import Departure
 from mesosctl.shared.marathon_model.answers.residents import advise_on_lost_volume
 from mesosctl.support.text import printable

@@ -15,13 +15,13 @@ from pathlib import Path
 
 import click
 
+from mesosctl.apps.definitions.variables import Variables
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, var_option, yes_option
 from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session, load_and_print_warnings
 from mesosctl.cli.view import View
-from mesosctl.definitions.variables import Variables
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker

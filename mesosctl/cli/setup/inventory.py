@@ -257,7 +257,7 @@ def schema(kind: str) -> None:
 
         render(json_schema(), "json", document=dict)
     else:
-        from mesosctl.definitions.reference.schema import make_app_schema, make_job_schema
+        from mesosctl.apps.definitions.reference.schema import make_app_schema, make_job_schema
 
         render(make_app_schema() if kind == "app" else make_job_schema(), "json", document=dict)
 

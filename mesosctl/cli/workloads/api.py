@@ -17,12 +17,12 @@ from pathlib import Path
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.api_call import build_api_call, choose_server
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce_cluster, connection_options
 from mesosctl.cli.screen import echo, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.api_call import build_api_call, choose_server
 from mesosctl.support.text import printable
 
 

@@ -8,6 +8,10 @@ import sys
 
 import click
 
+from mesosctl.apps.definitions.secret_values import read_value, validate_secret_name
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.secrets import list_secrets
+from mesosctl.apps.operations.secrets import RemoveSecret, RollBackSecret, SetSecret
 from mesosctl.cli.aliases import GroupWithAliases
 from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option, yes_option
 from mesosctl.cli.connection import connection_options
@@ -16,11 +20,7 @@ from mesosctl.cli.output import secrets as views
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import echo
-from mesosctl.definitions.secret_values import read_value, validate_secret_name
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.secrets import list_secrets
-from mesosctl.operations.apps.secrets import RemoveSecret, RollBackSecret, SetSecret
 
 
 @click.group(cls=GroupWithAliases, short_help="Store passwords and other secrets for apps.")

@@ -14,6 +14,9 @@ from typing import TYPE_CHECKING, BinaryIO
 
 import click
 
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.lookup import absolute
+from mesosctl.apps.inspection.volumes import Spare, fetch_volumes, find_spares
 from mesosctl.cli.common import (
     RunOptions,
     dry_run_option,
@@ -42,9 +45,6 @@ from mesosctl.cli.workloads.volume_views import (
     VolumeRestoreView,
 )
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.lookup import absolute
-from mesosctl.inspection.apps.volumes import Spare, fetch_volumes, find_spares
 from mesosctl.operations.storage.lost_volumes import StartEmpty
 from mesosctl.operations.storage.volume_file import TarSource, TarTarget
 from mesosctl.operations.storage.volume_transfer import (

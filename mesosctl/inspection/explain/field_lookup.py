@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
 
-from mesosctl.definitions.forms import Kind
-from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
+from mesosctl.apps.definitions.forms import Kind
+from mesosctl.apps.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
 from mesosctl.inventory.key_reference import describe_defaults, list_inner_sections, walk_keys
 from mesosctl.settings.fields import Key
 from mesosctl.settings.kinds import MapOf

@@ -1,7 +1,7 @@
 """The operations behind `mesosctl drain`, which takes an agent out of service, and `undrain`, which reverses that.
 
 Draining deactivates a Mesos agent, so that it gets no new tasks, and moves its tasks to other agents. The class `Drain`
-in `mesosctl.operations.apps.drain` does that work. This module wraps the class in operations, and has helpers for other
+in `mesosctl.apps.operations.drain` does that work. This module wraps the class in operations, and has helpers for other
 operations that need to drain a host.
 """
 
@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from mesosctl.apps.operations import drain_plan
+from mesosctl.apps.operations.drain import Drain
 from mesosctl.clients.master import is_agent_of_host
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.apps import drain_plan
-from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 

@@ -17,6 +17,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from mesosctl.apps.operations.drain_plan import Moves
+from mesosctl.apps.operations.volume_plan import VolumePlan
 from mesosctl.clients.trash import Holdings
 from mesosctl.clients.volumes import Task
 from mesosctl.errors import MesosctlError, UsageError
@@ -29,8 +31,6 @@ from mesosctl.operations import port_filters, workflow
 from mesosctl.operations.access.operator_key import find_locked_out_hosts
 from mesosctl.operations.agents.drain import TIMEOUT, move_tasks, open_drain
 from mesosctl.operations.agents.workloads_at_risk import list_holdings_at_risk
-from mesosctl.operations.apps.drain_plan import Moves
-from mesosctl.operations.apps.volume_plan import VolumePlan
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.preconditions import require_quorum_without

@@ -11,13 +11,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from mesosctl.apps.operations import drain_plan
+from mesosctl.apps.operations.drain_plan import Moves
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent, find_agent_of_host
 from mesosctl.clients.state import AppState
 from mesosctl.engine.rolling import BATCHES
 from mesosctl.model import Host, Role
-from mesosctl.operations.apps import drain_plan
-from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.planning import Turn, is_more_than_agent
 
 

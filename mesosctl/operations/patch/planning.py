@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from mesosctl.apps.operations.drain_plan import Moves
 from mesosctl.model import Host, Role
-from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.problems import Problem
 from mesosctl.tasks.status import HostStatus

@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from mesosctl.apps.operations.drain import Drain
+from mesosctl.apps.operations.drain_plan import Move, Moves
 from mesosctl.clients import requirements
 from mesosctl.clients.master import Agent, is_agent_of_host
 from mesosctl.clients.placement import Room, list_placed_agents, predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.patch import turn
 from mesosctl.operations.patch.batches import Occupancy

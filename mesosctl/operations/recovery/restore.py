@@ -17,6 +17,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 
+from mesosctl.apps.operations.restored import await_tasks
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.errors import MesosctlError, RefusedError
@@ -28,7 +29,6 @@ from mesosctl.model.host import SERVER_ROLES
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE
 from mesosctl.operations.agents.drain import find_drained_hosts
-from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.recovery_steps import (

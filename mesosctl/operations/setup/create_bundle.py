@@ -14,8 +14,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from mesosctl.definitions.files import read
-from mesosctl.definitions.variables import PLACEHOLDER_START, Variables
+from mesosctl.apps.definitions.files import read
+from mesosctl.apps.definitions.variables import PLACEHOLDER_START, Variables
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.contents import OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker, make_bundle

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
+from mesosctl.apps.inspection.lookup import absolute
+from mesosctl.apps.operations.volume_plan import VolumePlan
 from mesosctl.clients.residents import Residents
 from mesosctl.errors import RefusedError
-from mesosctl.inspection.apps.lookup import absolute
 from mesosctl.inspection.doctor.lost_agents import format_restore_command
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.apps.volume_plan import VolumePlan
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident

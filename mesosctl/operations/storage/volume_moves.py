@@ -31,6 +31,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
+from mesosctl.apps.operations import volume_plan
+from mesosctl.apps.operations.drain_plan import make_successor
+from mesosctl.apps.operations.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
 from mesosctl.clients import requirements
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent, is_agent_of_host
@@ -41,9 +44,6 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.agents.drain import open_drain
-from mesosctl.operations.apps import volume_plan
-from mesosctl.operations.apps.drain_plan import make_successor
-from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, show_no_progress
 from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space

@@ -3,7 +3,7 @@
 Each field has one of five "treatments": it is implemented, read-only, ignored for a stated reason, refused, or
 restricted to Marathon's own Mesos role. So no field is accepted and then silently dropped. The tables cover the fields
 of Marathon 1.5 to 1.11. The module `admission` applies the tables. What each implemented field means is described in
-`mesosctl.definitions.reference`, which the servers do not load.
+`mesosctl.apps.definitions.reference`, which the servers do not load.
 
 The size limits are in the second half of the file. They also cover jobs.
 

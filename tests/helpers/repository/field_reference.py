@@ -1,10 +1,10 @@
-"""Generates docs/reference/fields.md from the descriptions in `mesosctl.definitions.reference`."""
+"""Generates docs/reference/fields.md from the descriptions in `mesosctl.apps.definitions.reference`."""
 
 import re
 import textwrap
 
-from mesosctl.definitions.reference.apps import APP_TOPICS, OLDER_APP_FIELDS
-from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
+from mesosctl.apps.definitions.reference.apps import APP_TOPICS, OLDER_APP_FIELDS
+from mesosctl.apps.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
 from mesosctl.runtime.flags.marathon import MarathonFlags
 
 WIDTH = 120
@@ -12,7 +12,7 @@ WIDTH = 120
 HEAD = """\
 # Fields of apps, jobs and pods
 
-<!-- Generated from mesosctl/definitions/reference. CONTRIBUTING.md says how. -->
+<!-- Generated from mesosctl/apps/definitions/reference. CONTRIBUTING.md says how. -->
 
 You describe what should run in a YAML or JSON file, and `mesosctl app apply FILE` deploys it. This page explains every
 field of such a file. An **app** keeps running, like a service in Docker Compose. A **job** runs to its end, on request

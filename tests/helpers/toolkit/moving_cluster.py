@@ -13,6 +13,7 @@ from unittest.mock import Mock
 
 import msgspec
 
+from mesosctl.apps.operations.drain import Drain
 from mesosctl.clients import residents as client
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.errors import Exists, NotFound, Unavailable
@@ -20,7 +21,6 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.clients.volumes import app_of_volume
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.storage import volume_moves
 from mesosctl.operations.storage.volume_target import UnfitTarget
 from mesosctl.runtime.marathon.api import residents as routes

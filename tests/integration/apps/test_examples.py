@@ -8,7 +8,7 @@ import urllib.request
 from mesosctl import dev
 from tests.helpers.waiting import eventually
 from tests.integration.dev_state import own_state
-from tests.unit.apps.definition_examples import PRINTED_EXAMPLES, print_example
+from tests.unit.apps.definitions.definition_examples import PRINTED_EXAMPLES, print_example
 
 __all__ = ["own_state"]  # fixtures
 

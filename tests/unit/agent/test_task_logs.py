@@ -14,15 +14,15 @@ import pytest
 from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
 
+from mesosctl.apps.inspection.log_selection import ROUGH_TIME, UNKNOWN_TIME, LogFormatter, LogSelection
+from mesosctl.apps.inspection.log_stream import LogStream
+from mesosctl.apps.inspection.logs import LogSource
 from mesosctl.clients import log_reader
 from mesosctl.clients.errors import InvalidDefinition
 from mesosctl.clients.log_files import FilePiece
 from mesosctl.clients.log_reader import GAP, LONG_LINE, OLD_MARATHON, ROTATED_AWAY, LogReader, LogText, list_lines
 from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
-from mesosctl.inspection.apps.log_selection import ROUGH_TIME, UNKNOWN_TIME, LogFormatter, LogSelection
-from mesosctl.inspection.apps.log_stream import LogStream
-from mesosctl.inspection.apps.logs import LogSource
 from mesosctl.runtime import log_index
 from mesosctl.runtime.agent import log_rotation, task_logs
 from mesosctl.runtime.agent.log_rotation import Limit, rotate

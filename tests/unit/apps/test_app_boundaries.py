@@ -11,7 +11,7 @@ from tests.helpers.repository.toolkit_source import list_nodes, parse_file
 HOME = Path(mesosctl.__file__).parent
 CLI = sorted((HOME / "cli").rglob("*.py"))
 CLIENTS = sorted((HOME / "clients").glob("*.py"))
-BEHIND_COMMANDS = [*CLIENTS, *HOME.glob("inspection/apps/*.py"), *HOME.glob("operations/apps/*.py")]
+BEHIND_COMMANDS = [*CLIENTS, *HOME.glob("apps/inspection/*.py"), *HOME.glob("apps/operations/*.py")]
 
 
 def nodes(path, *kinds):

@@ -9,9 +9,9 @@ from typing import Any
 
 import click
 
+from mesosctl.apps.operations.apply import read_definitions_to_apply
 from mesosctl.cli import root
-from mesosctl.operations.apps.apply import read_definitions_to_apply
-from tests.unit.apps.definition_examples import admit_definition, get_kind
+from tests.unit.apps.definitions.definition_examples import admit_definition, get_kind
 
 SCRIPT = Path(__file__).parents[3] / "examples" / "shop" / "pipeline.sh"
 IMAGE = "registry.example.com/shop-web:1.10"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from mesosctl.apps.operations.api_call import build_api_call
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.operations.apps.api_call import build_api_call
 from tests.helpers.runtime.app_server import serving
 from tests.unit.cli.command_line import run
 

@@ -10,6 +10,8 @@ import pytest
 import yaml
 
 from mesosctl import lab
+from mesosctl.apps.operations.drain import Drain
+from mesosctl.apps.operations.drain_plan import Move, Moves
 from mesosctl.cli.setup import check
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
@@ -19,8 +21,6 @@ from mesosctl.inspection.status import status
 from mesosctl.model.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
-from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.hosts import replace
@@ -63,7 +63,7 @@ def master(monkeypatch, writes):
     found.agent.return_value = found.find.return_value = Agent("S1", "a1", "", True, "DRAINED")
     monkeypatch.setattr(ClusterApis, "master", lambda site: found)
     monkeypatch.setattr(Drain, "_fetch_workloads", lambda _: {})
-    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr("mesosctl.apps.operations.drain.runs_by_host", lambda *_: {})
     monkeypatch.setattr(Drain, "_make_plan", lambda *_: Moves(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
     return found
 

@@ -4,8 +4,8 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from mesosctl.apps.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
 from mesosctl.cli import root
-from mesosctl.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
 from mesosctl.errors import UsageError
 from mesosctl.inspection.explain.field_lookup import look_up
 from mesosctl.inventory.key_reference import walk_keys

@@ -2,11 +2,11 @@
 
 import pytest
 
+from mesosctl.apps.inspection.access import AppAccess
 from mesosctl.cli.output.app_access import format_access
 from mesosctl.cli.output.verdict import _describe_consequences
 from mesosctl.cli.setup.verify import _print_report
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.model.report import HostFailure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.verdict import Consequences, GainedAndLost

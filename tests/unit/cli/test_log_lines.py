@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from mesosctl.apps.inspection.log_stream import LogLines
 from mesosctl.cli.app.logs import _print_lines
-from mesosctl.inspection.apps.log_stream import LogLines
 
 SETS_TITLE = "\x1b]0;TITLE\x07"
 

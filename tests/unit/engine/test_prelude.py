@@ -137,7 +137,7 @@ def test_every_script_gets_the_functions_that_it_calls():
 
 
 def test_no_query_calls_a_function_that_changes_a_host():
-    for folder in ("engine", "facts", "inspection", "operations", "takeover"):
+    for folder in ("apps", "engine", "facts", "inspection", "operations", "takeover"):
         for path in PACKAGE.glob(f"{folder}/**/*.sh"):
             if path.name != "offline_unpack.sh":  # the only one that a resource applies
                 assert not guess_calls(path.read_text()) & CHANGING_FUNCTIONS, path

@@ -263,7 +263,7 @@ def test_a_lost_server_is_replaced_by_a_host_that_cannot_have_names(mesosctl, ho
     monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
     monkeypatch.setattr("mesosctl.operations.hosts.replace.require_quorum_without", lambda name: lambda context: None)
     monkeypatch.setattr("mesosctl.operations.hosts.remove.mark_gone", lambda *_: None)
-    monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._fetch_workloads", lambda _: {})
+    monkeypatch.setattr("mesosctl.apps.operations.drain.Drain._fetch_workloads", lambda _: {})
     FILE.write_text(LISTS.replace("192.0.2.21", "192.0.2.13"))
     mesosctl("bootstrap -y")
     hosts["192.0.2.9"].facts = replace(make_typical_facts("debian"), os_id="debian", os_version="11")

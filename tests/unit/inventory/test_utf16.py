@@ -2,7 +2,7 @@
 
 import pytest
 
-from mesosctl.definitions import files as definition
+from mesosctl.apps.definitions import files as definition
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.settings.references import read_secret_reference

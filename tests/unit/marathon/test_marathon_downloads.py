@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.inspection.apps.download_watch import DownloadWatch
+from mesosctl.apps.inspection.download_watch import DownloadWatch
 from mesosctl.runtime.download_reports import DownloadReport
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskState

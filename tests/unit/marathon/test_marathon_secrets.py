@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.definitions.secret_values import read_value
+from mesosctl.apps.definitions.secret_values import read_value
 from mesosctl.errors import UsageError
 from mesosctl.runtime.marathon.core.effects import SecretChanged
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore, UnavailableSecretError

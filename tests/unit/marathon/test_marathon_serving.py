@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mesosctl.inspection.apps.access import AppAccess
+from mesosctl.apps.inspection.access import AppAccess
 from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
 from mesosctl.runtime.marathon.core.symptoms import LISTEN_SECONDS
 from mesosctl.runtime.protocol.tasks import TaskState

@@ -8,7 +8,7 @@ import io
 import msgspec
 import pytest
 
-from mesosctl.definitions.secret_values import read_value, validate_secret_name
+from mesosctl.apps.definitions.secret_values import read_value, validate_secret_name
 from mesosctl.errors import UsageError
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretLaunch, SecretStore, SecretUsers, classify_users
 from mesosctl.runtime.marathon.store import records

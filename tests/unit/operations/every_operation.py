@@ -5,13 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.apps.operations.drain import Drain
+from mesosctl.apps.operations.drain_plan import Moves
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.access import secure
-from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
 from mesosctl.security import vault
 from tests.helpers.toolkit.fake_hosts import FakeHosts
@@ -44,7 +44,7 @@ def master():
 def hosts(cli, master, monkeypatch):
     monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
     monkeypatch.setattr(Drain, "_fetch_workloads", lambda _: {})
-    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr("mesosctl.apps.operations.drain.runs_by_host", lambda *_: {})
     monkeypatch.setattr(Drain, "_make_plan", lambda *_: Moves(master.agent(), (), ()))
     monkeypatch.setattr(replace, "scan", lambda *_: [])
     monkeypatch.setattr(secure, "_update_zookeeper_acls", Mock())

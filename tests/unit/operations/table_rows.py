@@ -106,7 +106,7 @@ ROWS = (
     Row("drain a1 -y"),
     Row(
         "undrain a1",
-        prepare=lambda workload, patch: patch.setattr("mesosctl.operations.apps.drain.Drain.is_unfinished", True),
+        prepare=lambda workload, patch: patch.setattr("mesosctl.apps.operations.drain.Drain.is_unfinished", True),
     ),
     Row("patch -y", prepare=lambda workload, patch: patch.setattr("mesosctl.operations.patch.needs.Needs.any", True)),
     Row("reboot -y"),

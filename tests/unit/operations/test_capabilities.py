@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from mesosctl.apps.operations import exec as app_exec
 from mesosctl.clients.docker_session import DockerSession
 from mesosctl.clients.task_session import TaskAgent, TaskSession
 from mesosctl.errors import RefusedError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import CAPABILITIES, Capability, Clusterd, MarathonKind, MesosKind
-from mesosctl.operations.apps import exec as app_exec
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Znode
 from mesosctl.operations.recovery.restore import check_marathon_kind

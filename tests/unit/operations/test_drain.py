@@ -8,6 +8,8 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
+from mesosctl.apps.operations import drain_plan
+from mesosctl.apps.operations.drain import Drain
 from mesosctl.clients import master as masters
 from mesosctl.clients import workloads
 from mesosctl.clients.answers import AppOrPod, DeploymentAnswer
@@ -17,8 +19,6 @@ from mesosctl.clients.placement import is_crowded_out
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.apps import drain_plan
-from mesosctl.operations.apps.drain import Drain
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppWarning, PodAnswer
@@ -309,7 +309,7 @@ def test_tasks_are_not_killed_because_the_other_agents_are_down():
 
 
 def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_path, monkeypatch):
-    monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
+    monkeypatch.setattr("mesosctl.apps.operations.drain.POLL_SECONDS", 0)
     states = [app("h1")]
 
     def list_apps(embed):
@@ -327,7 +327,7 @@ def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_
     client.overview.return_value.warnings = [warning]
     master = Mock(agent=lambda host: AGENT, agents=lambda: AGENTS, frameworks=lambda agent: {})
     master.drain.side_effect, master.find.return_value.state = kill_remaining_tasks, "DRAINED"
-    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda client: {})
+    monkeypatch.setattr("mesosctl.apps.operations.drain.runs_by_host", lambda client: {})
 
     drain = Drain(master, client, cluster(tmp_path), H3, timeout=60)
     with pytest.raises(MesosctlError, match="/web: its VIP on h4"):
@@ -343,8 +343,8 @@ def test_a_resumed_drain_waits_for_a_new_probe_of_a_closed_port(tmp_path, monkey
     closed = [InstanceAvailability(id=replacement, state="starting", symptom=symptom)]
     listening = [InstanceAvailability(id=replacement, state="available")]
     client.availability = Mock(side_effect=[closed] * seconds_closed + [listening])
-    monkeypatch.setattr("mesosctl.operations.apps.drain.monotonic", count().__next__)  # a second for each poll
-    monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
+    monkeypatch.setattr("mesosctl.apps.operations.drain.monotonic", count().__next__)  # a second for each poll
+    monkeypatch.setattr("mesosctl.apps.operations.drain.POLL_SECONDS", 0)
 
     drain = Drain(None, client, cluster(tmp_path), H3, timeout=60)
     with nullcontext() if succeeds else pytest.raises(MesosctlError, match="it refuses connections"):
@@ -359,8 +359,8 @@ def test_a_drain_fails_early_if_an_earlier_marathon_only_warns_of_the_closed_por
     client = marathon(moving)
     client.availability = lambda id: None
     client.overview = lambda id: Mock(warnings=[AppWarning(code="port-unopened", message="it has not opened the port")])
-    monkeypatch.setattr("mesosctl.operations.apps.drain.monotonic", count().__next__)
-    monkeypatch.setattr("mesosctl.operations.apps.drain.POLL_SECONDS", 0)
+    monkeypatch.setattr("mesosctl.apps.operations.drain.monotonic", count().__next__)
+    monkeypatch.setattr("mesosctl.apps.operations.drain.POLL_SECONDS", 0)
 
     with pytest.raises(MesosctlError, match="is not served: it has not opened the port"):
         Drain(None, client, cluster(tmp_path), H3, timeout=60)._replace_tasks(client, AGENT, *moves(app("h1")))

@@ -8,11 +8,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.apps.operations.drain import Drain
+from mesosctl.apps.operations.drain_plan import Moves
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
 from mesosctl.errors import ExitCode
-from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.apps.drain_plan import Moves
 from tests.helpers.toolkit.fake_services import MISTAKES
 from tests.unit.operations.failing_calls import CAUSES, Call, FailingCalls, Failure
 
@@ -42,7 +42,7 @@ def cluster(cli, monkeypatch):
     monkeypatch.setattr(ClusterApis, "master", lambda _: master)
     monkeypatch.setattr(Drain, "_fetch_workloads", cluster.intercept("workloads", lambda _: {}, lambda _: "m1"))
     monkeypatch.setattr(Drain, "_make_plan", lambda *_: Moves(agent, (), ()))
-    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr("mesosctl.apps.operations.drain.runs_by_host", lambda *_: {})
     monkeypatch.setattr("mesosctl.operations.upgrade.steps.refuse_upgrade", Mock())
     return cluster
 

@@ -4,9 +4,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.apps.operations.job_groups import GroupJobs, find_group_jobs
 from mesosctl.clients.errors import Forbidden
 from mesosctl.clients.jobs import JobClient
-from mesosctl.operations.apps.job_groups import GroupJobs, find_group_jobs
 
 
 def test_forbidden_jobs_stop_only_a_command_that_would_destroy_them(monkeypatch):

@@ -133,7 +133,7 @@ def test_only_an_upgrade_that_somebody_asked_for_has_to_be_finalized(
 @pytest.mark.parametrize("line", ["remove m3 --force -n", "replace m3 m4=192.0.2.9 --force -n"])
 def test_a_change_of_hosts_announces_another_version(line, cli, hosts, monkeypatch):
     monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
-    monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._fetch_workloads", lambda drain: {})
+    monkeypatch.setattr("mesosctl.apps.operations.drain.Drain._fetch_workloads", lambda drain: {})
     assert "This also changes the version" in cli(line, 2).out
     declare("3.8.4", "a")
     assert "changes the version" not in cli(line, 2).out

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from mesosctl.apps.operations import drain_plan
+from mesosctl.apps.operations.drain_plan import Moves
 from mesosctl.clients.master import Agent
 from mesosctl.model import Role
-from mesosctl.operations.apps import drain_plan
-from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.planning import Turn, order_turns
 from mesosctl.tasks.mesos.master import MasterState

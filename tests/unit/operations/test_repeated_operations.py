@@ -15,10 +15,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.apps.operations.drain import Drain
+from mesosctl.apps.operations.drain_plan import Moves
 from mesosctl.cli import main
 from mesosctl.operations.access import secure
-from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
 from mesosctl.operations.storage import kept_volumes
 from tests.helpers.cases import sample_cases
@@ -81,7 +81,7 @@ class Trial:
         patch.setattr(fake_hosts, "_apply", noting)
         patch.setattr(socket.socket, "connect", lambda *_: pytest.fail("no host may be contacted"))
         patch.setattr(Drain, "_make_plan", lambda drain, *_: Moves(self.world.master.agent(drain._host), (), ()))
-        patch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
+        patch.setattr("mesosctl.apps.operations.drain.runs_by_host", lambda *_: {})
         patch.setattr("mesosctl.operations.upgrade.steps.refuse_upgrade", Mock())
         patch.setattr("mesosctl.clients.residents.UNCHECKED_SECONDS", 0)
         patch.setattr("mesosctl.operations.storage.volume_moves.PREFERRED_SECONDS", 3)

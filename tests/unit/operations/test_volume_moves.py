@@ -9,11 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.apps.operations.drain import Drain
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.state import Instance
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.hosts import remove
 from mesosctl.operations.storage import volume_moves

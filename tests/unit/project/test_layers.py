@@ -17,7 +17,7 @@ LAYERS = (
     {"distribution"},
     {"engine"},
     {"clients"},
-    {"definitions"},
+    {"apps"},
     {"inspection"},
     {"operations"},
     {"ansible", "dev", "lab", "takeover", "verify"},

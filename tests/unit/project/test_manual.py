@@ -55,7 +55,7 @@ def commands(page: str) -> Iterator[list[str]]:
 def inventories(page: str) -> Iterator[str]:
     """Yield each inventory, or part of one. A block that repeats one key lists alternatives, one on each line."""
     # The examples of docs/reference/fields.md are parts of apps and jobs. The tests that generate it check them.
-    if "mesosctl/definitions/reference" in page:
+    if "mesosctl/apps/definitions/reference" in page:
         return
     for block in code_blocks(page):
         keys = re.findall(r"^(\w+):\s", block, re.MULTILINE)

@@ -16,6 +16,7 @@ from tests.bench.startup import inventory
 HEAVY_LIBRARIES = {"aiohttp", "asyncio", "concurrent", "cryptography", "fabric", "google.protobuf", "jinja2", "kazoo"}
 HEAVY_LIBRARIES |= {"paramiko", "pytest", "subprocess", "yaml"}
 HEAVY_PACKAGES = {f"mesosctl.{name}" for name in ("engine", "operations", "resources", "runtime", "tasks.components")}
+HEAVY_PACKAGES |= {"mesosctl.apps.operations"}
 HEAVY = HEAVY_LIBRARIES | HEAVY_PACKAGES
 """If a test finds one of these, import it inside the function that needs it."""
 

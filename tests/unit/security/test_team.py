@@ -9,10 +9,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
 from mesosctl.engine import catch_up
 from mesosctl.errors import ExitCode
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
 from mesosctl.inspection.ssh_keys import KeyOccurrence, KeySearch, Section
 from mesosctl.inventory import load
 from mesosctl.model.vault import OPERATOR, fingerprint

@@ -11,9 +11,9 @@ from unittest.mock import Mock
 import pytest
 
 import mesosctl
+from mesosctl.apps.inspection.waiting import _Poller
 from mesosctl.clients.master import Master
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.waiting import _Poller
 from mesosctl.support.polling import retry, wait_until
 from mesosctl.transport import NoTunnel, TransportError
 

@@ -14,16 +14,16 @@ from enum import StrEnum
 
 from msgspec import structs
 
+from mesosctl.apps.definitions.files import Definition
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations import admission
+from mesosctl.apps.operations.apply import ApplyApps
+from mesosctl.apps.operations.events import EmitAppEvent
+from mesosctl.apps.operations.tracking import WaitOptions
+from mesosctl.apps.operations.trashed_data import WAITING_DATA
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.definitions.files import Definition
 from mesosctl.errors import RefusedError
-from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps import admission
-from mesosctl.operations.apps.apply import ApplyApps
-from mesosctl.operations.apps.events import EmitAppEvent
-from mesosctl.operations.apps.tracking import WaitOptions
-from mesosctl.operations.apps.trashed_data import WAITING_DATA
 from mesosctl.shared.marathon_model import secret_name
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict

@@ -12,17 +12,17 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 
+from mesosctl.apps.definitions.files import list_group_members
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.operations.admission import describe_finding
+from mesosctl.apps.operations.events import EmitAppEvent
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
-from mesosctl.definitions.files import list_group_members
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Host
 from mesosctl.model.secret_keys import SecretKeys
-from mesosctl.operations.apps.admission import describe_finding
-from mesosctl.operations.apps.events import EmitAppEvent
 from mesosctl.operations.backup import saved_apps, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp

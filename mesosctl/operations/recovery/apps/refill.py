@@ -16,12 +16,12 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from mesosctl.apps.inspection.kept_volumes import list_volume_names
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentTimeout, is_stopped_with_volumes
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.apps.kept_volumes import list_volume_names
 from mesosctl.operations.backup.contents import SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData

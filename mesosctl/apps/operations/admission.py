@@ -1,0 +1,259 @@
+"""Asks Marathon for a dry run of a change to apps or jobs, and turns the result into the error that stops a command.
+
+The rules that a change must pass are in Marathon and in `shared.marathon_model`, not here.
+
+mesosctl ships its own implementation of Marathon, which has had a dry run since mesosctl 0.4. The original Marathon has
+no dry run. For a Marathon without a dry run, this module makes the same checks locally as far as possible.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from http import HTTPStatus
+
+import msgspec
+
+from mesosctl.apps.definitions.job_from_app import SCHEDULE_FIELDS, is_written_like_app, suggest_job
+from mesosctl.apps.inspection.access import detect_cluster_services
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.apps.inspection.deployments import list_in_progress
+from mesosctl.apps.inspection.secrets import find_unusable_secrets
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import LOCKED_FIX, Exists, InvalidDefinition, Locked
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.errors import ExitCode, MesosctlError
+from mesosctl.problems import Problem
+from mesosctl.problems.refusals import SafetyRefusal
+from mesosctl.shared.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
+from mesosctl.support.snippets import format_snippet
+
+BUNDLED_BUILDREF = "mesosctl"
+"""The `buildref` of the Marathon that mesosctl ships."""
+_ENDS_WITH_YAML = re.compile(r"(?P<advice>.*:) `(?P<yaml>[^`]*: [^`]*)`")
+_LOST_FIELD_CODES = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
+"""The codes of findings about fields that Marathon ignores or drops."""
+
+
+def fetch_verdict(connection: ClusterConnection, change: Change) -> Verdict:
+    """Return the result of Marathon's dry run of a change, or of local checks if this Marathon has no dry run."""
+    verdict = connection.marathon.verdict(change) or _compute_verdict_locally(connection, change)
+    return _suggest_jobs_for_scheduled_apps(verdict, change)
+
+
+def make_change(definitions: Sequence[Spec], *, force: bool, partial: bool = False) -> Change:
+    """Return the change that creates or replaces these apps and pods."""
+    apps = tuple(spec for spec in definitions if not specs.is_pod(spec))
+    return Change(apps=apps, pods=tuple(filter(specs.is_pod, definitions)), partial=partial, force=force)
+
+
+def make_refusal_error(
+    verdict: Verdict, accepted: Collection[str] = (), sources: Mapping[str, str] | None = None, *, command: str
+) -> MesosctlError | None:
+    """Return the error that this verdict calls for, or None if the command may go on.
+
+    `accepted` has the codes that the user gave to `--accept`. `sources` maps the id of each app, pod or job to the file
+    that defines it. The message suggests adding `--accept` to the mesosctl command `command`.
+    """
+    mistakes = verdict.list_unaccepted_mistakes(tuple(accepted))
+    has_misspelt_field = any(mistake.code == Code.UNKNOWN_FIELD for mistake in mistakes)
+    if unknown_job_fields := [refusal for refusal in verdict.refusals if refusal.code == Code.UNKNOWN_FIELD]:
+        # The message is the same as for an app. But Marathon never stores such a job, so there is nothing to accept,
+        # and the exit code is that of any other rejected definition.
+        problems = [_to_problem(field, sources or {}, may_be_accepted=False) for field in unknown_job_fields]
+        return InvalidDefinition(SafetyRefusal(problems, command).what)
+
+    # A misspelt field is often the cause of a refusal, so report the field instead of the refusal.
+    if verdict.refusals and not has_misspelt_field:
+        return _choose_refusal_error(verdict.refusals, sources or {})
+
+    if not mistakes:
+        return None
+    error = SafetyRefusal([_to_problem(mistake, sources or {}, may_be_accepted=True) for mistake in mistakes], command)
+    if has_misspelt_field:
+        error.exit_code = ExitCode.USAGE
+    return error
+
+
+def _suggest_jobs_for_scheduled_apps(verdict: Verdict, change: Change) -> Verdict:
+    """Return the verdict with better advice for each app that has a schedule: the job to write in its place."""
+    apps = {app["id"]: app for app in change.apps if is_written_like_app(app)}
+    mistakes = []
+    for mistake in verdict.mistakes:
+        if mistake.id in apps and mistake.field.removeprefix("/") in SCHEDULE_FIELDS and not change.partial:
+            message = "is not a field of an app: an app runs all the time, and only a job runs on a schedule"
+            mistakes.append(msgspec.structs.replace(mistake, message=message, fix=suggest_job(apps[mistake.id])))
+        else:
+            mistakes.append(mistake)
+    return msgspec.structs.replace(verdict, mistakes=tuple(mistakes))
+
+
+def list_known_unserved(verdict: Verdict) -> frozenset[str]:
+    """Return the ids of the apps whose labels ask for something, such as a URL, that the cluster will not serve.
+
+    The problem is "known" because a command goes on only after the user has accepted it with `--accept`, either now or
+    in an earlier command.
+    """
+    findings = (*verdict.mistakes, *verdict.warnings)
+    return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
+
+
+def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
+    """Return the warnings about fields that Marathon ignores or drops.
+
+    In a new or changed definition, such a field is a mistake, and stops the command. In an unchanged definition it is
+    only a warning, but the app still does not do what its file says. Warnings whose codes are in `accepted` are
+    omitted.
+    """
+    return tuple(
+        finding for finding in verdict.warnings if finding.code in _LOST_FIELD_CODES and finding.code not in accepted
+    )
+
+
+def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
+    """Return the findings about apps that may not find their data, for example because a volume starts empty.
+
+    The command prints these findings again at the end of its output, where they are less likely to be overlooked.
+    """
+    codes = (Code.UNPINNED_HOST_PATH, Code.EMPTY_VOLUME, Code.SPLIT_DATA)
+    return tuple(finding for finding in (*verdict.mistakes, *verdict.warnings) if finding.code in codes)
+
+
+def add_lost_field_warnings(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
+    """Return the verdict plus a warning for each field in `definitions` that Marathon would ignore or drop.
+
+    `definitions` were not part of Marathon's dry run, so this function checks them locally.
+    """
+    if not definitions:
+        return verdict
+    from mesosctl.shared.marathon_model.preview import preview_change
+
+    mistakes = preview_change(make_change(definitions, force=False), stored=()).mistakes
+    lost = (mistake for mistake in mistakes if mistake.code in _LOST_FIELD_CODES)
+    return msgspec.structs.replace(verdict, warnings=(*verdict.warnings, *lost))
+
+
+def _choose_refusal_error(refusals: Sequence[Finding], sources: Mapping[str, str]) -> MesosctlError:
+    """Return the error for Marathon's refusals.
+
+    If a definition is invalid and another deployment also locks the app, report the invalid definition. Waiting for the
+    other deployment would not fix the definition.
+    """
+    invalid = [finding for finding in refusals if finding.status != HTTPStatus.CONFLICT]
+    if invalid:
+        return InvalidDefinition("\n".join(_format_refusals(invalid, sources)), fix="nothing was changed")
+    if locks := [finding for finding in refusals if finding.code == Code.LOCKED]:
+        deployments = ", ".join(dict.fromkeys(id for finding in locks for id in finding.deployments))
+        return Locked(f"an earlier deployment is still in progress: {deployments}", fix=LOCKED_FIX)
+    return Exists("\n".join(_format_refusals(refusals, sources)), fix="nothing was changed")
+
+
+def _format_refusals(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Iterator[str]:
+    """Yield the lines of an error message: a headline for each id, followed by its findings."""
+    by_id: dict[str, list[Finding]] = defaultdict(list)
+    for finding in refusals:
+        by_id[finding.id].append(finding)
+
+    for id, findings in by_id.items():
+        if all(finding.code == Code.FORBIDDEN for finding in findings):
+            headline = "this user may not make this change:"
+        elif id and all(finding.code in (Code.INVALID, Code.UNREADABLE) for finding in findings):
+            headline = "the definition is not valid:"
+        else:
+            headline = "Marathon refuses this change:"
+        yield ": ".join(filter(None, (sources.get(id), id, headline)))
+        for finding in findings:
+            yield f"  {describe_finding(finding)}{_format_fix(finding.fix)}"
+
+
+def _format_fix(fix: str) -> str:
+    """Return the advice to append to a finding's message. YAML at the end of the advice gets a line of its own."""
+    if match := _ENDS_WITH_YAML.fullmatch(fix):
+        return f"; {match['advice']}{format_snippet([match['yaml']])}"
+    return f"; {fix}" if fix else ""
+
+
+def describe_finding(finding: Finding) -> str:
+    """Return a finding's field and what is wrong with it, as one line."""
+    return finding.message if finding.field in ("", "/") else f"{finding.field}: {finding.message}"
+
+
+def _to_problem(mistake: Finding, sources: Mapping[str, str], *, may_be_accepted: bool) -> Problem:
+    """Return a finding as a `Problem` whose text begins with the file and the id."""
+    text = ": ".join(filter(None, (sources.get(mistake.id), mistake.id, describe_finding(mistake))))
+    apps = (mistake.id,) if mistake.id else ()
+    return Problem(mistake.code, (), text, mistake.fix or "correct it", apps=apps, may_be_accepted=may_be_accepted)
+
+
+def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> Verdict:
+    """Compute a verdict for a Marathon that has no dry run, from Marathon's definitions, settings and deployments."""
+    from mesosctl.shared.marathon_model.preview import preview_change
+
+    marathon = connection.marathon
+    setup = _fetch_setup(marathon)
+    verdict = preview_change(
+        change, marathon.definitions(), setup, detect_cluster_services(marathon, connection.cluster)
+    )
+    changed = {effect.id for effect in verdict.consequences if effect.action != "none"}
+
+    refusals = list(verdict.refusals)
+    if setup:
+        for definition in (*change.apps, *change.pods):
+            if definition["id"] in changed:
+                refusals += _find_unsupported_features(marathon, definition)
+
+    # A deployment in progress locks its apps. It blocks the change, unless the change is forced and overrides the
+    # deployment.
+    blocking_deployments = tuple(deployment.id for deployment in list_in_progress(marathon, changed)) if changed else ()
+    if blocking_deployments and not change.force:
+        refusals.append(
+            Finding(Code.LOCKED, "", "/", "is locked", status=HTTPStatus.CONFLICT, deployments=blocking_deployments)
+        )
+    return msgspec.structs.replace(
+        verdict, refusals=tuple(refusals), overridden=blocking_deployments if change.force else ()
+    )
+
+
+def _fetch_setup(marathon: MarathonClient) -> Setup | None:
+    """Return the settings that decide which definitions a Marathon accepts.
+
+    Return None unless this is the Marathon that mesosctl ships, because the rules of other Marathons are unknown.
+    """
+    info = marathon.cached_info()
+    if info.buildref != BUNDLED_BUILDREF:
+        return None
+    if info.setup is not None:
+        return msgspec.convert(info.setup, Setup)
+    # The first version of mesosctl's Marathon does not report `setup`. Use the few settings in its `config`, and assume
+    # the most permissive values for the rest.
+    return Setup("default", info.config.features, info.config.mesos_role or "*", apache_mesos=True)
+
+
+def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> list[Finding]:
+    """Return refusals for a definition's secrets and resource limits, if an old version of mesosctl's Marathon lacks
+    support for them.
+    """
+    violations: list[Violation] = []
+    # A definition that cannot be parsed is skipped. Either `preview_change` has already refused it, or it is a partial
+    # update, which lacks required fields.
+    with suppress(ModelError):
+        spec: RunSpec = parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
+        if spec.secrets:
+            violations += find_unusable_secrets(marathon, spec)
+        parts = spec.containers if isinstance(spec, Pod) else (spec,)
+        # The first version of mesosctl's Marathon ignores resource limits. It is the only version that reports no
+        # `setup`.
+        if marathon.cached_info().setup is None and any(part.resourceLimits for part in parts):
+            violations.append(
+                Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first")
+            )
+
+    status = HTTPStatus.UNPROCESSABLE_ENTITY
+    return [
+        Finding(Code.INVALID, definition["id"], violation.path, violation.message, status=status)
+        for violation in violations
+    ]

@@ -1,0 +1,56 @@
+"""Defines the interface of an operation on Marathon, such as a deployment, a rollback, or a change of a job or secret.
+
+Such an operation needs only credentials for Marathon. It needs no inventory, no SSH access and no lock on the hosts. An
+operation neither prints nor asks anything. Its plan, its events and its outcome are data, which `cli.perform` shows to
+the user.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.errors import MesosctlError
+from mesosctl.support.frozen import frozen
+
+
+@frozen(kw_only=True)
+class MarathonPlan:
+    """What an operation will do. Operations add fields of their own, with `@frozen(kw_only=True)`."""
+
+    pending: bool = True
+    """Whether the operation would change anything.
+
+    `apply` is called even if nothing would change, because the operation may still have to wait until the apps are
+    ready.
+    """
+    question: str = ""
+    """What the user has to confirm; "" if the operation needs no confirmation."""
+    refusal: MesosctlError | None = None
+    """The error that forbids the operation, if any.
+
+    The error is stored here instead of being raised, so that the plan can be shown first. Both a dry run and a real run
+    then end with this error.
+    """
+
+
+P = TypeVar("P", bound=MarathonPlan)
+E = TypeVar("E")
+R = TypeVar("R")
+
+
+class MarathonOperation(ABC, Generic[P, E, R]):
+    """One command's change. `P`, `E` and `R` are the types of its plan, its events and its outcome."""
+
+    @abstractmethod
+    def plan(self, connection: ClusterConnection) -> P:
+        """Work out what has to be done, without changing anything. A dry run ends here. May raise MesosctlError."""
+
+    @abstractmethod
+    def apply(self, plan: P, connection: ClusterConnection, emit: Callable[[E], None]) -> R:
+        """Carry out the plan, and report progress through `emit`.
+
+        If this method raises MesosctlError, the events emitted so far show what has been done.
+        """

@@ -1,0 +1,70 @@
+"""How long `mesosctl restore` waits for the apps, against a simulated clock."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from mesosctl.apps.operations import restored
+from mesosctl.errors import MesosctlError
+from tests.unit.apps.answers import answered, queued
+
+DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
+
+
+def wait(states, queue=(), drained=None):
+    """The seconds that it waited, and its error. `states` gives the states of an app's two tasks at a time."""
+    now = [0.0]
+
+    def apps(**_):
+        return [
+            answered({"id": "/web", "instances": 2, "tasks": [{"id": "t", "state": state} for state in states(now[0])]})
+        ]
+
+    def sleep(seconds):
+        now[0] += seconds
+
+    try:
+        restored.await_tasks(
+            SimpleNamespace(apps=apps, queue=lambda: queued(queue)),
+            {"/web": 2},
+            str,
+            lambda: now[0],
+            sleep,
+            drained=drained,
+        )
+    except MesosctlError as error:
+        return now[0], str(error)
+    return now[0], ""
+
+
+def test_a_backup_without_apps_has_no_tasks_to_wait_for():
+    told = []
+    restored.await_tasks(SimpleNamespace(), {}, told.append, iter(range(100)).__next__, lambda seconds: None)
+    assert told == ["no tasks to wait for"]
+
+
+def test_a_task_may_take_minutes_to_start():
+    assert wait(lambda now: ["TASK_RUNNING", "TASK_RUNNING" if now >= 300 else "TASK_STAGING"]) == (305, "")
+
+
+def test_tasks_that_only_the_backup_knows_do_not_count():
+    assert wait(lambda now: [] if 2 <= now < 20 else ["TASK_RUNNING"] * 2) == (25, "")
+
+
+def test_only_the_instances_of_a_drained_host_are_not_waited_for():
+    queue, drained = [{"app": {"id": "/web"}, "processedOffersSummary": DECLINED}], {"/web": ["a1"]}
+    assert wait(lambda now: ["TASK_RUNNING"], queue, drained) == (5, "")
+    assert "only 0 of 2" in wait(lambda now: [], queue, drained)[1]
+
+
+@pytest.mark.parametrize(
+    ("queue", "seconds", "why"),
+    [
+        ([{"app": {"id": "/web"}, "processedOffersSummary": DECLINED}], 61, "constraints are not met"),
+        ([], 601, "1 of 2"),
+    ],
+)
+def test_an_app_that_does_not_come_is_named(queue, seconds, why):
+    waited, error = wait(lambda now: ["TASK_RUNNING"], queue)
+    assert waited == seconds
+    assert why in error.splitlines()[1]
