@@ -41,7 +41,7 @@ from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.components import list_removal_modules
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.service import AGENT
-from mesosctl.tasks.proxy_overrides.commands import allow_disabling, is_new_with_overrides
+from mesosctl.tasks.proxy.overrides.commands import allow_disabling, is_new_with_overrides
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.safety_checks import authority, identity
 from mesosctl.tasks.safety_checks.check import SurveyedRun

@@ -62,7 +62,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.tools import PROGRAMS
-from mesosctl.tasks.proxy_overrides.kinds import SEARCHED_PATHS
+from mesosctl.tasks.proxy.overrides.kinds import SEARCHED_PATHS
 from mesosctl.transport.http import certificate_ends
 
 TOPICS = {

@@ -1,6 +1,6 @@
 """The files on a host whose proxy settings may win over mesosctl's, and mesosctl's notes on editing them.
 
-`facts/proxy_overrides.sh` sends them, and `tasks/proxy_overrides` finds and edits the settings.
+`facts/proxy_overrides.sh` sends them, and `tasks/proxy/overrides` finds and edits the settings.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class CandidateFile:
 
     path: str
     kinds: tuple[str, ...]
-    """Who reads the file, as keys of `tasks.proxy_overrides.kinds.KINDS`. The first decides the syntax."""
+    """Who reads the file, as keys of `tasks.proxy.overrides.kinds.KINDS`. The first decides the syntax."""
     text: str = field(repr=False)
     """The content, or "" if the file is gone or no longer mentions a proxy."""
     access: Access = Access.WRITABLE

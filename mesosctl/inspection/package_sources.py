@@ -25,7 +25,7 @@ from mesosctl.tasks.docker.repository import find_engine_origin
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.packages.balancers import ACME_CLIENT
 from mesosctl.tasks.packages.extra import list_repository_packages
-from mesosctl.tasks.proxy_tools import package_managers
+from mesosctl.tasks.proxy.tools import package_managers
 from mesosctl.templates.filters import sh
 
 _CREDENTIALS = re.compile(r"(?<=://)[^/\s]*@")

@@ -20,7 +20,7 @@ from mesosctl.problems import Problem, merge_problems
 from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.common.proxy_url import format_login
-from mesosctl.tasks.proxy_overrides.commands import is_new_with_overrides
+from mesosctl.tasks.proxy.overrides.commands import is_new_with_overrides
 
 UNREACHABLE = "proxy-unreachable"
 BLOCKED = "proxy-blocked"

@@ -32,7 +32,7 @@ from mesosctl.resources.types import Resource, Service
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.mesos.service import MASTER
-from mesosctl.tasks.proxy_overrides.commands import allow_disabling
+from mesosctl.tasks.proxy.overrides.commands import allow_disabling
 
 if TYPE_CHECKING:
     from mesosctl.operations.bundles.offline import BundleSource

@@ -21,9 +21,9 @@ from typing import Any, NamedTuple
 from mesosctl.model import NoProxy, ProxyTools
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.survey import Survey
-from mesosctl.tasks.proxy.tools import TOOLS
-from mesosctl.tasks.proxy_tools import sudo
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.proxy.tools import sudo
+from mesosctl.tasks.proxy.tools.settings import (
     BYPASS_LIST,
     Setting,
 )

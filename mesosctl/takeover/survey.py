@@ -17,7 +17,7 @@ from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.resources.program import read_script
 from mesosctl.tasks.mesos.master import unpack_agents
-from mesosctl.tasks.proxy.tools import TOOLS
+from mesosctl.tasks.proxy.configuration import TOOLS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,7 +7,7 @@ This package contains:
 
     the basic installation   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/ (docs/install-guide.md)
     further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
-    further host settings    firewall/, network/, packages/, system/, proxy_overrides/
+    further host settings    firewall/, network/, packages/, system/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
     data about the services  component.py, components.py, ports.py, memory.py, status.py, sections/ (inventory keys)
     queries before an edit   installed.py
@@ -133,8 +133,8 @@ MODULES = {
     "monitoring_service": "monitoring.service",
     "names_service": "names.service",
     "needrestart": "system.needrestart",
-    "proxy": "proxy.tools",
-    "socat": "proxy_tools.socat",
+    "proxy": "proxy.configuration",
+    "socat": "proxy.tools.socat",
     "ssh_keys": "ssh.keys",
     "task_ports": "firewall.task_port_filter",
     "tools": "packages.tools",

@@ -10,7 +10,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.docker import engine
 from mesosctl.tasks.docker.daemon_writer import ProxyEdit
-from mesosctl.tasks.proxy_overrides.commands import format_done_test, list_edits
+from mesosctl.tasks.proxy.overrides.commands import format_done_test, list_edits
 
 TITLE = "Docker engine"
 

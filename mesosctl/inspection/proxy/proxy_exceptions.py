@@ -14,11 +14,11 @@ from mesosctl.inspection.proxy.proxy_leftovers import find_leftovers
 from mesosctl.model import Cluster, Host
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy_overrides import bypass_lists, edits, former_files
-from mesosctl.tasks.proxy_overrides.kinds import KINDS
-from mesosctl.tasks.proxy_tools import maven
-from mesosctl.tasks.proxy_tools.package_managers import list_apt_exceptions
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.overrides import bypass_lists, edits, former_files
+from mesosctl.tasks.proxy.overrides.kinds import KINDS
+from mesosctl.tasks.proxy.tools import maven
+from mesosctl.tasks.proxy.tools.package_managers import list_apt_exceptions
+from mesosctl.tasks.proxy.tools.settings import (
     Setting,
 )
 

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.facts.proxy_overrides import OTHER_READER, CandidateFile
 from mesosctl.model import Cluster
-from mesosctl.tasks.proxy_overrides import shell_syntax
-from mesosctl.tasks.proxy_overrides.syntax import VARIABLE
+from mesosctl.tasks.proxy.overrides import shell_syntax
+from mesosctl.tasks.proxy.overrides.syntax import VARIABLE
 
 _ADDRESS = re.compile(
     r"""

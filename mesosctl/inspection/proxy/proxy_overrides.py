@@ -24,10 +24,10 @@ from mesosctl.model import Cluster, Host, Proxy
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common.proxy_url import extract_server
 from mesosctl.tasks.proxy import agent, shells
-from mesosctl.tasks.proxy_overrides import edits
-from mesosctl.tasks.proxy_overrides.kinds import KINDS, SEARCHED_PATHS
-from mesosctl.tasks.proxy_tools import maven_settings
-from mesosctl.tasks.proxy_tools.settings import extract_scheme
+from mesosctl.tasks.proxy.overrides import edits
+from mesosctl.tasks.proxy.overrides.kinds import KINDS, SEARCHED_PATHS
+from mesosctl.tasks.proxy.tools import maven_settings
+from mesosctl.tasks.proxy.tools.settings import extract_scheme
 
 ENVIRONMENT_LABELS = {"login": "login shells", "user": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
 """The words that messages use for each kind of environment. `login` is root's, and `user` is anybody else's."""

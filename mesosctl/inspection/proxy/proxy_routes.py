@@ -24,8 +24,8 @@ from mesosctl.model import Cluster, Host
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import shells
-from mesosctl.tasks.proxy.tools import TOOLS
-from mesosctl.tasks.proxy_tools.tool import ProbePhase, ProxyTool, RouteProbe
+from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.proxy.tools.tool import ProbePhase, ProxyTool, RouteProbe
 
 EXTERNAL_URLS = ("http://example.com/", "https://example.com/")
 """The external addresses that are tested by default. Nothing is sent to them."""

@@ -20,8 +20,8 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host
 from mesosctl.tasks.common import proxy_url
-from mesosctl.tasks.proxy.tools import TOOLS
-from mesosctl.tasks.proxy_tools.tool import HIDDEN, ProxyTool, SettingsReader
+from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.proxy.tools.tool import HIDDEN, ProxyTool, SettingsReader
 
 KeptExceptions = Mapping[str, Collection[str]]
 """The destinations for which a host's own files make an exception, by tool."""

@@ -30,7 +30,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import format_login, make_urls, password, with_login
 from mesosctl.tasks.proxy.advice import list_proxied_mirrors
-from mesosctl.tasks.proxy_tools.package_managers import APT_CONF, DNF_CONF
+from mesosctl.tasks.proxy.tools.package_managers import APT_CONF, DNF_CONF
 from mesosctl.templates import render
 
 DOWNLOAD_SECONDS = 10

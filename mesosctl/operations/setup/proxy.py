@@ -30,10 +30,11 @@ from mesosctl.settings.formats import PROXY_ADDRESS, ProxyAddress
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Effect, Stage
 from mesosctl.tasks.proxy import advice as proxy_advice
-from mesosctl.tasks.proxy import agent, services, tools
+from mesosctl.tasks.proxy import agent, services
+from mesosctl.tasks.proxy import configuration as proxy_configuration
 
 STEPS = (
-    Step(Stage("proxy", "Proxy settings", ("proxy",)), tools.resources),
+    Step(Stage("proxy", "Proxy settings", ("proxy",)), proxy_configuration.resources),
     Step(Stage("proxy-agents", "The agents", (), canary=True), services.agent_resources),
     Step(Stage("proxy-ingress", "The ingress", ()), services.ingress_resources),
     Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager_resources),

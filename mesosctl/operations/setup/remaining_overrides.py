@@ -17,7 +17,7 @@ from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
 from mesosctl.support.text import host_list
-from mesosctl.tasks.proxy_overrides import edits, former_files
+from mesosctl.tasks.proxy.overrides import edits, former_files
 
 FindingsByHost = Mapping[str, Sequence[Finding]]
 

@@ -14,8 +14,8 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
 from mesosctl.support.text import host_list
-from mesosctl.tasks.proxy_overrides.edits import plan_restoration
-from mesosctl.tasks.proxy_overrides.kinds import KINDS
+from mesosctl.tasks.proxy.overrides.edits import plan_restoration
+from mesosctl.tasks.proxy.overrides.kinds import KINDS
 
 
 def announce_restored_proxies(context: ClusterReader) -> None:

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy.tools import TOOLS
-from mesosctl.tasks.proxy_overrides import edits
+from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.proxy.overrides import edits
 
 
 def list_warnings(cluster: Cluster) -> list[str]:

@@ -20,7 +20,7 @@ from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.common import proxy_url, runtime_programs
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
 from mesosctl.tasks.proxy.shells import PROFILE
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
 )
 

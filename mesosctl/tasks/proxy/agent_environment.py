@@ -12,7 +12,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url, runtime_programs
-from mesosctl.tasks.proxy_tools.tool import ProxyTool
+from mesosctl.tasks.proxy.tools.tool import ProxyTool
 from mesosctl.templates import render
 
 AGENT_PROXY_FILE = "/etc/mesos-agent-proxy.sh"

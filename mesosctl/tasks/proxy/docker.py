@@ -20,11 +20,11 @@ from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.docker import containers, restart
 from mesosctl.tasks.proxy import docker_nodes, go_proxy
-from mesosctl.tasks.proxy_overrides import former_files, shell_syntax, syntax
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.overrides import former_files, shell_syntax, syntax
+from mesosctl.tasks.proxy.tools.settings import (
     Setting,
 )
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.tools.tool import (
     ConfigFiles,
     ProbePhase,
     ProxyTool,

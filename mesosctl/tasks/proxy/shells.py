@@ -12,8 +12,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url, runtime_programs
-from mesosctl.tasks.proxy_overrides import former_files, shell_syntax, syntax
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.overrides import former_files, shell_syntax, syntax
+from mesosctl.tasks.proxy.tools.tool import (
     ConfigFiles,
     ProbePhase,
     ProxyTool,

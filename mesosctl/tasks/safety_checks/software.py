@@ -13,7 +13,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.python import choose_python, runs_bundled
-from mesosctl.tasks.proxy_tools import maven
+from mesosctl.tasks.proxy.tools import maven
 from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}

@@ -19,8 +19,8 @@ import pytest
 from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File
-from mesosctl.tasks.proxy import tools as proxy
-from mesosctl.tasks.proxy_tools import maven_settings
+from mesosctl.tasks.proxy import configuration as proxy
+from mesosctl.tasks.proxy.tools import maven_settings
 
 USER = "ann o'hara"
 PASSWORD = "p@/%&<'\"$ \\#;`!=,|{x}:"  # socat 1.7 encodes other than ASCII letters wrongly

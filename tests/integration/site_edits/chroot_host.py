@@ -21,8 +21,8 @@ from mesosctl.operations.setup import reset
 from mesosctl.resources.program import APPLY, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.tasks.mesos.python import platform_of
-from mesosctl.tasks.proxy import tools
-from mesosctl.tasks.proxy_overrides.commands import allow_disabling
+from mesosctl.tasks.proxy import configuration as proxy_configuration
+from mesosctl.tasks.proxy.overrides.commands import allow_disabling
 from tests.integration.site_edits.formats import OLDER_PROXIES
 from tests.unit.components.made_up import DEPLOY, KEYS, facts_of
 
@@ -112,7 +112,7 @@ class ChrootHost:
         url = f"http://proxy{self.version}.invalid:3128"
         self.write("/tmp/password", PASSWORD)
         login = {"http": url, "https": url, "username": "anna", "password": f"file:{self.locate('/tmp/password')}"}
-        proxy = {"users": ["root", "deploy"], "tools": {tool.switch: True for tool in tools.TOOLS}}
+        proxy = {"users": ["root", "deploy"], "tools": {tool.switch: True for tool in proxy_configuration.TOOLS}}
         proxy["tools"]["containers"] = self.system == "debian"  # needs the bundled runtime
         document = {
             "name": "site",
@@ -152,7 +152,7 @@ class ChrootHost:
         if command == "reset":
             parts = reset.build_steps(limit, data=False, keep_access=frozenset())
         else:
-            parts = workflow.build_bootstrap_steps(limit) if command == "bootstrap" else [tools]
+            parts = workflow.build_bootstrap_steps(limit) if command == "bootstrap" else [proxy_configuration]
         return [item for part in parts for item in part.resources(cluster, host, facts) if list_shared_paths(item)]
 
     def apply(self, resources, mode=APPLY):

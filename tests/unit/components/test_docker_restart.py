@@ -16,7 +16,7 @@ from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Obstacle, Resource, Service
 from mesosctl.tasks.docker import daemon_json
 from mesosctl.tasks.docker import restart as docker_restart
-from mesosctl.tasks.proxy import tools
+from mesosctl.tasks.proxy import configuration as proxy_configuration
 from tests.unit.components.daemon_plans import make_agent
 
 ENGINE = DockerFacts(
@@ -247,5 +247,9 @@ def test_only_the_nftables_backend_gets_a_warning_about_closed_ports(backend: st
 
 
 def test_an_interrupted_restart_is_not_described_as_a_change_of_the_proxy():
-    [wait] = [item for item in tools.resources(*make_agent("", restarting=True)) if item.id.startswith("wait for")]
+    [wait] = [
+        item
+        for item in proxy_configuration.resources(*make_agent("", restarting=True))
+        if item.id.startswith("wait for")
+    ]
     assert wait.purpose.action == wait.purpose.undo == "finish an interrupted restart of Docker"

@@ -21,7 +21,7 @@ from mesosctl.resources.program import read_script
 from mesosctl.resources.types import Block, File, FileReverted, Link, SettingLine
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
-from mesosctl.tasks.proxy.tools import TOOLS
+from mesosctl.tasks.proxy.configuration import TOOLS
 from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.components.made_up import KEYS, facts_of
 

@@ -22,7 +22,7 @@ from mesosctl.tasks import selinux
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.network import hosts_file, lost_hosts
-from mesosctl.tasks.proxy_tools import socat
+from mesosctl.tasks.proxy.tools import socat
 from mesosctl.tasks.ssh import keys as ssh_keys
 from mesosctl.tasks.ssh.authorized_keys import NO_FILE, build_block
 from mesosctl.tasks.system import java

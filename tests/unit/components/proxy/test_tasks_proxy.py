@@ -30,11 +30,11 @@ from mesosctl.runtime.names import records
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import advice as proxy_advice
+from mesosctl.tasks.proxy import configuration as proxy
 from mesosctl.tasks.proxy import docker as docker_proxy
 from mesosctl.tasks.proxy import shells
-from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
-from mesosctl.tasks.proxy_tools import maven, maven_settings, package_managers
+from mesosctl.tasks.proxy.tools import maven, maven_settings, package_managers
 
 PASSWORD = "p@:/%&<'\"$ \\é#;`!=,|{x}"
 URL = ProxyUrl("http", "web-proxy.corp", 8080)

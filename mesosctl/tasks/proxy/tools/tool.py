@@ -1,6 +1,6 @@
 """`ProxyTool` describes a tool that can use a proxy, such as wget: everything that mesosctl knows about the tool.
 
-`proxy/tools.py` lists all descriptions. Each of these commands uses one part of a description:
+`proxy/configuration.py` lists all descriptions. Each of these commands uses one part of a description:
 
     bootstrap, proxy set, proxy unset    ProxyTool.resources           writes the tool's settings
     check, render                        ProxyTool.files_exposing_credentials    warns of readable credentials
@@ -39,7 +39,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.tools.settings import (
     Setting,
 )
 

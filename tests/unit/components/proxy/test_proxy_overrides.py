@@ -15,9 +15,9 @@ from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import advice, shells
-from mesosctl.tasks.proxy_overrides import commands
-from mesosctl.tasks.proxy_tools import maven_settings
-from tests.unit.components.proxy_tree import (
+from mesosctl.tasks.proxy.overrides import commands
+from mesosctl.tasks.proxy.tools import maven_settings
+from tests.unit.components.proxy.proxy_tree import (
     CLUSTER,
     DAEMON_JSON,
     END,

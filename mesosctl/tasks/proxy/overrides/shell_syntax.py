@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from mesosctl.tasks.proxy_overrides.syntax import VARIABLE
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.overrides.syntax import VARIABLE
+from mesosctl.tasks.proxy.tools.settings import (
     Remedy,
     Setting,
     extract_scheme,

@@ -13,9 +13,9 @@ from mesosctl.model import ProxyTools
 from mesosctl.resources.program import read_script
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.proxy import draft_settings
-from mesosctl.tasks.proxy.tools import TOOLS
-from mesosctl.tasks.proxy_tools.tool import ProbePhase
-from tests.unit.components.proxy_tree import HOST, NO_PROXY, run_shell
+from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.proxy.tools.tool import ProbePhase
+from tests.unit.components.proxy.proxy_tree import HOST, NO_PROXY, run_shell
 
 READERS = [reader for tool in TOOLS for reader in tool.readers]
 PROBES = proxy_routes.list_probes()

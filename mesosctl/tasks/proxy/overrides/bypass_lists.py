@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from mesosctl.facts.proxy_overrides import CandidateFile
 from mesosctl.model import Cluster
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy_overrides.kinds import KINDS
-from mesosctl.tasks.proxy_tools.settings import BYPASS_LIST, Remedy, Setting
+from mesosctl.tasks.proxy.overrides.kinds import KINDS
+from mesosctl.tasks.proxy.tools.settings import BYPASS_LIST, Remedy, Setting
 
 _MAX_PAM_VALUE = 1000
 """Older versions of pam_env read /etc/environment with a buffer of 1024 bytes for a line."""

@@ -18,8 +18,8 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.home_files import HomeBlock
 from mesosctl.resources.types import Block, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy_tools import users
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.tools import users
+from mesosctl.tasks.proxy.tools.settings import (
     Remedy,
     Setting,
     extract_scheme,
@@ -27,7 +27,7 @@ from mesosctl.tasks.proxy_tools.settings import (
     list_ini_entries,
     make_setting,
 )
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.tools.tool import (
     ConfigFiles,
     ProxyTool,
     RouteProbe,

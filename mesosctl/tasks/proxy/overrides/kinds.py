@@ -7,9 +7,9 @@ from functools import partial
 
 from mesosctl.facts.proxy_overrides import OTHER_READER
 from mesosctl.support.frozen import frozen
-from mesosctl.tasks.proxy_overrides import shell_syntax, syntax
-from mesosctl.tasks.proxy_tools.catalog import FILE_TOOLS
-from mesosctl.tasks.proxy_tools.settings import Remedy, Setting
+from mesosctl.tasks.proxy.overrides import shell_syntax, syntax
+from mesosctl.tasks.proxy.tools.catalog import FILE_TOOLS
+from mesosctl.tasks.proxy.tools.settings import Remedy, Setting
 
 
 @frozen()

@@ -9,7 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     SettingsReader,
 )

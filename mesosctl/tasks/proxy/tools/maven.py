@@ -22,12 +22,12 @@ from mesosctl.resources.home_files import HomeFile, HomeFileReverted
 from mesosctl.resources.types import Directory, File, FileReverted, Merge, MergeUndo, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.common.notes import make_note
-from mesosctl.tasks.proxy_tools import maven_settings, users
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.tools import maven_settings, users
+from mesosctl.tasks.proxy.tools.settings import (
     Remedy,
     Setting,
 )
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.tools.tool import (
     ConfigFiles,
     ProbePhase,
     ProxyTool,

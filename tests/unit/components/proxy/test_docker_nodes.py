@@ -16,8 +16,9 @@ from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.program import Mode, compile_program
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks.common import no_proxy
+from mesosctl.tasks.proxy import configuration as proxy_configuration
 from mesosctl.tasks.proxy import docker as docker_proxy
-from mesosctl.tasks.proxy import docker_nodes, tools
+from mesosctl.tasks.proxy import docker_nodes
 
 URL = ProxyUrl("http", "proxy.corp", 3128)
 EXCEPTIONS = NoProxy(hosts=("localhost", "10.9.9.9"))
@@ -46,12 +47,14 @@ def cluster(nodes=NODES, **changes):
 
 def written(cluster, facts):
     """Docker's files after a run, by path."""
-    resources = tools.resources(cluster, cluster.host("a1"), facts)
+    resources = proxy_configuration.resources(cluster, cluster.host("a1"), facts)
     return {item.path: item.content for item in resources if isinstance(item, File | Block) and "docker" in item.path}
 
 
 def planned(cluster, facts, files):
-    return tools.resources(cluster, cluster.host("a1"), replace(facts, proxy_files=ProxyFiles(docker=files)))
+    return proxy_configuration.resources(
+        cluster, cluster.host("a1"), replace(facts, proxy_files=ProxyFiles(docker=files))
+    )
 
 
 def restarts_docker(resources):

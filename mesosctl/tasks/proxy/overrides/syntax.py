@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.tools.settings import (
     BYPASS_LIST,
     END_OF_OUR_BLOCK,
     Remedy,

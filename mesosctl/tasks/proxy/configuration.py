@@ -1,6 +1,6 @@
 """Configures the programs on a host, such as wget and Docker, to use the HTTP proxy that the inventory names.
 
-Each such program is a "tool", and `TOOLS` lists them. `proxy_tools/tool.py` explains their descriptions.
+Each such program is a "tool", and `TOOLS` lists them. `proxy/tools/tool.py` explains their descriptions.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ from mesosctl.model.purpose import Brief, Purpose, Topic
 from mesosctl.resources.purposes import with_purpose
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.proxy import agent, agent_environment, ca, docker, shells
-from mesosctl.tasks.proxy_overrides.commands import build_edit_commands, build_reset_commands
-from mesosctl.tasks.proxy_tools import users, wget
-from mesosctl.tasks.proxy_tools.catalog import FILE_TOOLS
+from mesosctl.tasks.proxy.overrides.commands import build_edit_commands, build_reset_commands
+from mesosctl.tasks.proxy.tools import users, wget
+from mesosctl.tasks.proxy.tools.catalog import FILE_TOOLS
 
 TITLE = "Proxy"
 

@@ -16,8 +16,8 @@ from mesosctl.facts.proxy_overrides import CandidateFile, FormerFile
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.support.text import encode_text
-from mesosctl.tasks.proxy_overrides import commands, edits
-from mesosctl.tasks.proxy_overrides.syntax import VARIABLE
+from mesosctl.tasks.proxy.overrides import commands, edits
+from mesosctl.tasks.proxy.overrides.syntax import VARIABLE
 
 _HEADING = "# The former {name}. mesosctl moves these lines back, with your edits, when it restores that file.\n"
 # The test keeps a shell from recursing if somebody renames the copy to proxy.sh.

@@ -15,7 +15,7 @@ from mesosctl.model.proxy import ProxyTools
 from mesosctl.model.report import Status
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
-from mesosctl.tasks.proxy_overrides import commands
+from mesosctl.tasks.proxy.overrides import commands
 
 OLD = "http://joe:s3@c/ret@old:3000/"
 NEW = "http://anna:p%40ss@new:3128/"

@@ -1,6 +1,6 @@
 """Disables the older proxy settings that would override mesosctl's, and restores them.
 
-syntax.py, shell_syntax.py   find the settings of shells and Docker; `proxy_tools/` has the other parsers
+syntax.py, shell_syntax.py   find the settings of shells and Docker; `proxy/tools/` has the other parsers
 kinds.py                     says for each kind of file how it is parsed, and what happens to its settings
 edits.py                     computes the new text
 bypass_lists.py              adds the cluster's entries to an older no_proxy

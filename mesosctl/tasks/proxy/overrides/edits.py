@@ -17,9 +17,9 @@ from mesosctl.facts.proxy_overrides import Access, CandidateFile, EditNote, Repl
 from mesosctl.model import Cluster, Host, Proxy
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import proxy_url
-from mesosctl.tasks.proxy_overrides import bypass_lists
-from mesosctl.tasks.proxy_overrides.kinds import KINDS
-from mesosctl.tasks.proxy_tools.settings import BYPASS_LIST, Remedy, Setting
+from mesosctl.tasks.proxy.overrides import bypass_lists
+from mesosctl.tasks.proxy.overrides.kinds import KINDS
+from mesosctl.tasks.proxy.tools.settings import BYPASS_LIST, Remedy, Setting
 
 _SUFFIX = "-disabled-by-mesosctl"
 _COMMENT = "# disabled by mesosctl: "

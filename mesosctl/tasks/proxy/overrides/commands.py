@@ -12,10 +12,10 @@ from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.program import STATE_DIR, read_compact_script
 from mesosctl.resources.types import Command, Resource
 from mesosctl.support.text import encode_text
-from mesosctl.tasks.proxy_overrides import edits
-from mesosctl.tasks.proxy_overrides.edits import FileEdit
-from mesosctl.tasks.proxy_overrides.kinds import KINDS
-from mesosctl.tasks.proxy_overrides.syntax import JSON_PROXIES
+from mesosctl.tasks.proxy.overrides import edits
+from mesosctl.tasks.proxy.overrides.edits import FileEdit
+from mesosctl.tasks.proxy.overrides.kinds import KINDS
+from mesosctl.tasks.proxy.overrides.syntax import JSON_PROXIES
 
 NOTES = f"{STATE_DIR}/proxy-overrides"
 
@@ -102,4 +102,4 @@ def _build_preamble(edit: FileEdit) -> str:
 def format_script(script: str, variables: dict[str, str]) -> str:
     """Return a script of this package, after a line that sets its variables."""
     assignments = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
-    return f"{assignments}\n{read_compact_script(f'tasks/proxy_overrides/{script}')}"
+    return f"{assignments}\n{read_compact_script(f'tasks/proxy/overrides/{script}')}"

@@ -19,15 +19,15 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import no_proxy, proxy_url
-from mesosctl.tasks.proxy_tools import socat
-from mesosctl.tasks.proxy_tools.settings import (
+from mesosctl.tasks.proxy.tools import socat
+from mesosctl.tasks.proxy.tools.settings import (
     Remedy,
     Setting,
     find_end_of_our_block,
     list_ini_entries,
     make_setting,
 )
-from mesosctl.tasks.proxy_tools.tool import (
+from mesosctl.tasks.proxy.tools.tool import (
     ConfigFiles,
     ProbePhase,
     ProxyTool,

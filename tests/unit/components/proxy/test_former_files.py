@@ -13,11 +13,11 @@ from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, FileReverted
 from mesosctl.tasks.proxy.docker import DROP_IN
+from mesosctl.tasks.proxy.overrides import former_files
 from mesosctl.tasks.proxy.shells import PROFILE
-from mesosctl.tasks.proxy_overrides import former_files
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
-from tests.unit.components.proxy_tree import CLUSTER, HOST, NEW, OLD, Tree, run_shell
+from tests.unit.components.proxy.proxy_tree import CLUSTER, HOST, NEW, OLD, Tree, run_shell
 
 SEEDS = random.sample(range(10**6), 40) if CHANCE else range(limit_cases(3))
 BOTH_FILES = pytest.mark.parametrize("path", [PROFILE, DROP_IN], ids=["profile", "drop-in"])
