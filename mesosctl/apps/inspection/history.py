@@ -22,8 +22,10 @@ from mesosctl.clients.answers import AppOrPod, EventAnswer, Spec, Verbatim
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
+from mesosctl.shared.marathon_model import ModelError, parse_app
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
+from mesosctl.shared.marathon_model.consequences import describe_lifted_restrictions
 from mesosctl.support.frozen import frozen
 
 CHANGES = ("created", "changed", "scaled", "restarted", "rolled-back")
@@ -95,6 +97,16 @@ def find_last_crash(marathon: MarathonClient, spec: Spec, version: str) -> Event
                 if info.get("lastConfigChangeAt") == configuration:
                     return crashes[name]
     return None
+
+
+def list_lifted_restrictions(marathon: MarathonClient, spec: Spec, undone: str, restored: str) -> list[str]:
+    """Return a warning for each restriction, such as a password, that a rollback between two versions removes."""
+    # A rollback must go ahead, and be reported, even if a version cannot be read.
+    with suppress(MesosctlError, ModelError):
+        if not specs.is_pod(spec):
+            before, after = (parse_app(specs.fetch_version(marathon, spec, name)) for name in (undone, restored))
+            return [f"with the rollback, {note}" for note in describe_lifted_restrictions(before, after)]
+    return []
 
 
 class VersionHistory:
@@ -253,8 +265,10 @@ class VersionHistory:
 
     def was_undone(self, version: str) -> bool:
         """Return whether the app has gone back from `version` to the definition before it, ignoring failed ones."""
+        # To repeat a release that was cancelled is not to go back.
+        cancelled = self._find_versions_with_events("cancelled")
         for name in self.names:
-            if name < version and not self.have_same_definition(name, version):
+            if name < version and name not in cancelled and not self.have_same_definition(name, version):
                 is_present = _is_same_except_instances(self._present, self.fetch_definition(name))
                 if is_present or name not in self.failed:
                     return is_present

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from mesosctl.apps.inspection import waiting
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.deployments import list_unfinished_releases
-from mesosctl.apps.inspection.history import find_last_crash
+from mesosctl.apps.inspection.history import find_last_crash, list_lifted_restrictions
 from mesosctl.apps.inspection.judgement import ReleaseFailed
 from mesosctl.apps.inspection.kept_volumes import describe_volumes_kept_by_rollback
 from mesosctl.apps.inspection.waiting import DeploymentError, DeploymentReplaced, WaitGoal
@@ -371,12 +371,15 @@ def follow_automatic_rollback(tracker: DeploymentTracker, cause: DeploymentError
 
 
 def describe_restored_version(connection: ClusterConnection, app: AppState | None) -> list[str]:
-    """Return lines that say which version Marathon has restored, and whether that version has crashed too."""
+    """Return lines that say which version Marathon has restored, and warn if it is less protected or has crashed."""
     if not (app and app.release and app.is_release_undone and app.desired_instances):
         return []
 
     version = app.release.rollback_version
     lines = [f"{app.id} runs version {version} again"]
+    lifted = list_lifted_restrictions(connection.marathon, app.spec, app.release.version, version)
+    lines += [f"warning: {warning}" for warning in lifted]
+
     # The result of the rollback must be reported even if the history cannot be read.
     with suppress(MesosctlError):
         if crash := find_last_crash(connection.marathon, app.spec, version):

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.history import VersionHistory
+from mesosctl.apps.inspection.history import VersionHistory, list_lifted_restrictions
 from mesosctl.apps.inspection.judgement import ReleaseFailed
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes, describe_kept_volumes
 from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod
@@ -228,9 +228,13 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         question = f"Cancel the deployment of {', '.join(deployment.affected)}?" if destroys or affects_others else ""
 
         targets = {}
+        warnings: list[str] = []
         for id, app in fetch_app_states(connection.marathon, () if self.keeps_changes else deployment.affected).items():
             if app.diagnosis and (progress := app.diagnosis.deploying) and progress.cancel_version:
                 targets[id] = progress.cancel_version, progress.cancel_instances
+                warnings += list_lifted_restrictions(
+                    connection.marathon, app.spec, deployment.version, progress.cancel_version
+                )
         return CancelPlan(
             id=absolute(self.name),
             deployment=deployment.id,
@@ -238,6 +242,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
             changes=changes,
             question=question,
             targets=targets,
+            warnings=tuple(warnings),
         )
 
     def apply(self, plan: CancelPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:

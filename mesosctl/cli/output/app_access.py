@@ -25,7 +25,7 @@ def format_access(access: AppAccess) -> Iterator[str]:
         if url.url.startswith("tcp:"):
             yield f"service port: {_format_url(url)}, if the app accepts connections"
         else:
-            yield f"URL: {_format_url(url)}"
+            yield f"URL: {_format_url(url)}" + (f" ({url.message})" if url.message else "")
     for url in access.unconfirmed:
         yield f"URL: {_format_url(url)} (not confirmed)"
     if access.curl_command:

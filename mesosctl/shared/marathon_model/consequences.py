@@ -13,9 +13,9 @@ from mesosctl.shared.marathon_model.answers.verdict import Action, Consequences,
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.group import RunSpec
-from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
+from mesosctl.shared.marathon_model.ingress import INTERNAL, IngressFacts, IngressRoute, has_labels
 from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, ports_of, vip_labels
-from mesosctl.shared.marathon_model.succession import find_own_routing, list_routes, match_ports
+from mesosctl.shared.marathon_model.succession import find_own_routing, list_routes, match_ports, pair_routes
 from mesosctl.shared.marathon_model.versions import same_config
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_names
 
@@ -88,12 +88,61 @@ def _list_notes(before: RunSpec | None, after: RunSpec, ingress: IngressFacts | 
         seconds = compute_start_seconds(after) + PATIENCE
         yield f"with its volume, a failing check can keep an instance down for about {seconds:g} s before a rollback"
     if is_routed and isinstance(before, App) and isinstance(after, App) and find_own_routing(before, after):
-        yield "the routes change once the new version works; only added restrictions apply at once"
+        yield "the routes change once the new version works, but a URL or port that another app claims moves at once"
+    if ingress:
+        yield from _describe_new_restrictions(before, after)
+        yield from describe_lifted_restrictions(before, after)
+        yield from _describe_moved_service_ports(before, after)
 
     old_names = {port.name for port in ports_of(before)}
     for old, new, heirs in zip(ports_of(before), ports_of(after), match_ports(before, after), strict=False):
         if old.name and new.name and new.name not in old_names and not heirs:
             yield f"the port {new.name} replaces {old.name}, and counts as a new port that need not open"
+
+
+def _describe_new_restrictions(before: RunSpec, after: RunSpec) -> Iterator[str]:
+    """Yield a note for each restriction that the old instances get too, before the new version has proved itself."""
+    for old, new in pair_routes(before, after):
+        name = _format_route(old)
+        if new.auth and new.auth != old.auth:
+            effect = "replaces the old one" if old.auth else "is required"
+            yield f"the new password for {name} {effect} at once; a rollback undoes that"
+        if new.networks and set(new.networks) != set(old.networks):
+            yield f"the new list of allowed networks for {name} applies at once; a rollback undoes that"
+        if _is_internal(new) and not _is_internal(old):
+            yield f"{name} becomes internal at once; a rollback undoes that"
+
+
+def describe_lifted_restrictions(before: RunSpec, after: RunSpec) -> Iterator[str]:
+    """Yield a note for each restriction of a route that `before` has and `after` lacks."""
+    for old, new in pair_routes(before, after):
+        name = _format_route(new)
+        if old.auth and not new.auth:
+            yield f"{name} becomes reachable without a password"
+        if old.networks and not new.networks:
+            yield f"{name} loses its list of allowed networks"
+        if _is_internal(old) and not _is_internal(new):
+            yield f"{name} stops being internal, and joins the group {', '.join(new.groups)}"
+
+
+def _describe_moved_service_ports(before: RunSpec, after: RunSpec) -> Iterator[str]:
+    """Yield a note for each named port whose service port goes to another port, as when ports are reordered."""
+    old_ports, new_ports = (
+        {ports_of(spec)[route.index].name or route.index: route.port for route in list_routes(spec) if route.port}
+        for spec in (before, after)
+    )
+    for name, number in old_ports.items():
+        has_changed = isinstance(name, str) and new_ports.get(name, number) != number
+        if has_changed and number in new_ports.values():
+            yield f"the service port of {name} changes from {number} to {new_ports[name]}; to keep it, set its number"
+
+
+def _is_internal(route: IngressRoute) -> bool:
+    return set(route.groups) <= {INTERNAL}
+
+
+def _format_route(route: IngressRoute) -> str:
+    return route.hosts[0] + "".join(route.paths[:1]) if route.hosts else f"the port with index {route.index}"
 
 
 def classify_change(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bool = False) -> Action:

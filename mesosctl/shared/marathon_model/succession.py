@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -99,6 +99,13 @@ def _add_restrictions(route: IngressRoute, successors: Sequence[IngressRoute]) -
             mode="http" if new.auth else route.mode,
         )
     return route
+
+
+def pair_routes(old: RunSpec, new: RunSpec) -> Iterator[tuple[IngressRoute, IngressRoute]]:
+    """Yield each route of `old` with each route of `new` that takes over its clients."""
+    heirs, new_routes = match_ports(old, new), list_routes(new)
+    for route in list_routes(old):
+        yield from ((route, successor) for successor in new_routes if successor.index in heirs[route.index])
 
 
 def find_own_routing(old: App, new: App) -> Routing | None:

@@ -41,6 +41,19 @@ def test_a_url_is_pending_until_every_host_has_the_new_tasks() -> None:
     assert set(cluster.states) == {"served"}
 
 
+def test_the_old_url_is_listed_first_until_the_routes_switch() -> None:
+    cluster = Cluster()
+    cluster.deploy(SHOP)
+    cluster.put(web(SHOP | {"HAPROXY_0_VHOST": "new.example"}))
+    assert [(url.host_name, url.state, url.required) for url in cluster.diagnosis.urls if url.host_name] == [
+        ("shop.example", "served", False),
+        ("new.example", "pending", True),
+    ]
+    cluster.settle()
+    cluster.keep_reporting(10)
+    assert [url.host_name for url in cluster.diagnosis.urls] == ["new.example", "", ""]
+
+
 def test_a_silent_host_makes_a_url_unknown_and_fails_no_release() -> None:
     cluster = Cluster()
     cluster.deploy(SHOP)
@@ -81,7 +94,7 @@ def test_a_busy_port_on_one_host_fails_a_release_but_not_its_correction() -> Non
     cluster.keep_reporting(1, BUSY)
     assert cluster.failure == "is not served: tcp://h2.example:10001: port 10001 is in use by nginx (pid 7) on h2"
     cluster.put({"id": "/web", "portDefinitions": [{"port": 10002}]})
-    assert (cluster.states, cluster.failure) == (["old-tasks", "old-tasks"], "")
+    assert (cluster.states, cluster.failure) == (["served", "old-tasks", "old-tasks"], "")
 
 
 def test_a_busy_service_port_leaves_the_host_name_served() -> None:

@@ -180,3 +180,36 @@ def test_the_plan_has_one_note(old, change, expected):
     before, after = make_app(old), make_app({**old, **change, "cmd": "y"})
     (note,) = compute_consequences(before, after, ClusterServices(IngressFacts())).notes
     assert expected in note
+
+
+def list_notes(old, new):
+    before, after = make_app(old), make_app({**new, "cmd": "y", "healthChecks": [CHECK]})
+    return "\n".join(compute_consequences(before, after, ClusterServices(IngressFacts())).notes)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ({"PATH": "/x /y"}, {"PATH": "/x"}, "another app claims moves at once"),
+        ({}, {"AUTH": AUTH}, "password for a is required at once"),
+        ({"AUTH": AUTH}, {"AUTH": AUTH.replace("x", "y")}, "replaces the old one at once"),
+        ({"AUTH": AUTH}, {}, "a becomes reachable without a password"),
+        ({}, {"BACKEND_NETWORK_ALLOWED_ACL": "10.0.0.0/8"}, "networks for a applies at once"),
+        ({"BACKEND_NETWORK_ALLOWED_ACL": "10.0.0.0/8"}, {}, "a loses its list"),
+        ({"GROUP": "external"}, {}, "a becomes internal at once"),
+        ({}, {"GROUP": "external"}, "a stops being internal"),
+    ],
+)
+def test_the_plan_reports_changes_of_access(old, new, expected):
+    before, after = make_fields(VHOST="a", **old), make_fields(VHOST="a", **new)
+    assert expected in list_notes(before, after)
+    assert list_notes(after, after) == ""
+
+
+def test_the_plan_reports_swapped_service_ports():
+    def define(**ports):
+        return {"portDefinitions": [{"name": name, "port": port} for name, port in ports.items()]}
+
+    before = define(web=10000, admin=10001)
+    assert "of web changes from 10000 to 10001" in list_notes(before, define(admin=10000, web=10001))
+    assert list_notes(before, define(admin=10001, web=10000)) == ""

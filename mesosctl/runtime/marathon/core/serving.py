@@ -141,7 +141,19 @@ class Serving:
         if app_routes is None:
             return ()
         hosts = self._list_ingress_hosts()
-        return tuple(url for port in self._list_ports(app_routes) for url in self._judge_urls(port, hosts))
+        urls = [url for port in self._list_ports(app_routes) for url in self._judge_urls(port, hosts)]
+        # Clients suggest the first URL, so those that work come first.
+        return (*self._list_outgoing_urls(app.id, hosts, kept={url.url for url in urls}), *urls)
+
+    def _list_outgoing_urls(self, app_id: str, hosts: Sequence[str], kept: set[str]) -> Iterator[AppUrl]:
+        """Yield the URLs that a release gives up, but that its old instances still serve."""
+        served = self._routes.served[app_id]
+        if served.app is self._routes.apps[app_id].app:
+            return
+        for port in self._list_ports(served):
+            for url in self._judge_urls(port, hosts):
+                if url.state == UrlState.SERVED and url.url not in kept:
+                    yield _replace(url, required=False, message="until the new version works")
 
     def find_warnings(self, app: RunSpec) -> Iterator[AppWarning]:
         """Yield warnings about problems that do not stop the app's URLs from being served.

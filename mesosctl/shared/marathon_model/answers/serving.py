@@ -19,7 +19,7 @@ REPORT_SECONDS = 3.0
 
 class UrlState(StrEnum):
     SERVED = "served"
-    """Every ingress host serves the URL, with the ready tasks of the app's latest definition."""
+    """Every ingress host serves the URL, with the ready tasks of the latest definition that has this URL."""
     PENDING = "pending"
     """A change is being applied. Afterwards the URL will be in one of the other states."""
     NOT_SERVED = "not-served"

@@ -18,7 +18,7 @@ from mesosctl.apps.definitions.folders import list_files
 from mesosctl.apps.inspection.access import AppAccess
 from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
 from mesosctl.apps.inspection.diff import diff_update, format_old_and_new
-from mesosctl.apps.inspection.history import VersionHistory
+from mesosctl.apps.inspection.history import VersionHistory, list_lifted_restrictions
 from mesosctl.apps.inspection.judgement import FailureDetector, ReleaseFailed
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes_to_file
 from mesosctl.apps.inspection.logs import TaskLogs
@@ -349,6 +349,15 @@ class TestRollback:
         assert history(self.A, self.B, self.C, self.C | {"instances": 4}, self.B).was_undone("3")
         assert history(self.A, self.B, self.C, self.B, self.A, cancelled=(2,)).was_undone("3")
         assert not history(self.A, self.B, self.C).was_undone("1")
+        assert not history(self.A, self.B, self.A, self.B, cancelled=(1,)).was_undone("2")
+
+    def test_a_rollback_that_removes_a_password_warns(self) -> None:
+        public = self.A | {"labels": {"HAPROXY_0_VHOST": "a"}}
+        locked = self.A | {"labels": {"HAPROXY_0_VHOST": "a", "HAPROXY_0_AUTH": f"shop:user:$1$salt${'x' * 22}"}}
+        stored: Any = Stored(public, locked, events={})
+        warning = "with the rollback, a becomes reachable without a password"
+        assert list_lifted_restrictions(stored, public, "1", "0") == [warning]
+        assert list_lifted_restrictions(stored, public, "0", "1") == []
 
     def test_a_release_that_never_finished_is_skipped(self) -> None:
         assert history(self.A, self.B, self.C, cancelled=(1,)).choose_rollback_version() == "0"

@@ -40,7 +40,7 @@ function consequences(of) {
       ...gained.map((name) => [title, `${name} is new`]),
     ];
   });
-  return facts([[of.id, action(of)], ...rows]);
+  return facts([[of.id, action(of)], ...rows, ...(of.notes ?? []).map((note) => ["Note", note])]);
 }
 
 /** The verdict for people. With mistakes it has a checkbox named `accept`, with which the user overrules them. */
