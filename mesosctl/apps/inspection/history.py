@@ -47,7 +47,7 @@ class SpecVersion:
     by: str | None
     """The user who made this version, if Marathon knows."""
     failed: bool
-    """Whether instances of this version have crashed or were unhealthy, or its deployment was cancelled."""
+    """Whether this version is in `VersionHistory.failed`."""
     had_other_build: bool = False
     """Whether a tag such as `latest` stood for another image than the app runs now."""
 
@@ -132,8 +132,11 @@ class VersionHistory:
         self.unfinished_release = release if release and release.state in _UNFINISHED else None
         self.running_rollback = release if release and release.state == ReleaseState.ROLLING_BACK else None
 
-        self.failed = self._find_versions_with_events(*_FAILURES)
-        """The versions whose instances have crashed or were unhealthy, or whose deployment was cancelled."""
+        # A release can fail after its deployment has finished. Only the rollback that follows it shows that.
+        rollbacks = self._find_versions_with_events("rolled-back")
+        reverted = {earlier for name, earlier in pairwise(self.names) if name in rollbacks}
+        self.failed = self._find_versions_with_events(*_FAILURES) | reverted
+        """The versions that have crashed, were unhealthy or cancelled, or that Marathon has rolled back."""
         failure = present.answer.last_task_failure if isinstance(present.answer, AppAnswer) else None
         # TASK_GONE does not count. It means that the host went down, which is not the version's fault.
         if failure and failure.state != "TASK_GONE":

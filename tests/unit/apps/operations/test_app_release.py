@@ -345,6 +345,10 @@ class TestRollback:
         present = self.C | {"diagnosis": diagnosis(previousGood="1")}
         assert history(self.A, self.B, present, cancelled=(1,)).choose_rollback_version() == "1"
 
+    def test_a_release_that_failed_after_its_deployment_is_skipped(self) -> None:
+        stored: Any = Stored(self.A, self.B, self.C, self.B, events={2: "deployed", 3: "rolled-back"})
+        assert VersionHistory(stored, answered(self.B)).choose_rollback_version() == "0"
+
     def test_a_second_rollback_is_recognized(self) -> None:
         assert history(self.A, self.B, self.C, self.C | {"instances": 4}, self.B).was_undone("3")
         assert history(self.A, self.B, self.C, self.B, self.A, cancelled=(2,)).was_undone("3")
