@@ -5,6 +5,7 @@ import pytest
 from mesosctl.runtime.marathon.api.names import _build_named_app
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.port_checks import map_ports
+from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.consequences import ClusterServices, compute_consequences
@@ -213,3 +214,17 @@ def test_the_plan_reports_swapped_service_ports():
     before = define(web=10000, admin=10001)
     assert "of web changes from 10000 to 10001" in list_notes(before, define(admin=10000, web=10001))
     assert list_notes(before, define(admin=10001, web=10000)) == ""
+
+
+def test_routes_switch_again_only_when_the_new_version_has_outlived_its_crash():
+    site = start_site()
+    site.release(ROLLBACK, cmd="v2", **make_fields(VHOST="b"))
+    site.run(10)
+    assert list_served(site) == {"http://b/": "v2"}
+
+    site.status(*site.list_tasks("v2"), TaskState.TASK_FAILED)
+    for _ in range(14):
+        site.run(1)
+        assert list_served(site) == {"http://a/": "v1"}
+    site.run(20)
+    assert (list_served(site), site.diagnosis.release.state) == ({"http://b/": "v2"}, "succeeded")

@@ -180,9 +180,19 @@ class Assessor:
             has_old = has_old or any(record.is_restartable(one) for one in instances if one.goal is Goal.RUNNING)
             seasoned = {id for id, since in observation.working_since.items() if now - since >= seconds}
             candidates = (instance for instance in running if instance.task_id in seasoned)
+            if record.routed:
+                # Each switch of routes to a version that crashes again would cost requests.
+                candidates = (instance for instance in candidates if self._has_outlived_crash(instance, seconds))
             is_stable = any(self.is_stable(one, seconds) for one in filter(release.is_replacement, candidates))
             observation.is_on_trial = seconds > 0 and has_old and not is_stable
             observation.is_surveying = is_surveying
+
+    def _has_outlived_crash(self, instance: Instance, seconds: float) -> bool:
+        """Return False until the instance's task has run `seconds` longer than one that crashed soon after starting."""
+        series = self.crashes.get_series(instance)
+        if series is None or series.configuration != config_version(instance.app) or series.lasted >= LISTEN_SECONDS:
+            return True
+        return self.clock.now() - instance.since >= series.lasted + seconds
 
     def forget(self, app_id: str) -> None:
         self._observations.pop(app_id, None)
