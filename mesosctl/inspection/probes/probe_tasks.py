@@ -31,6 +31,8 @@ OFFER_SECONDS = 5.0
 """How long to wait for offers."""
 LAUNCH_SECONDS = 30.0
 """How long to wait for the launched tasks to run, in addition to `OFFER_SECONDS`."""
+EXIT_SECONDS = 0.25
+"""How long a running task is watched for an immediate exit."""
 _STARTING = ("TASK_STAGING", "TASK_STARTING")
 _BLAMELESS_REASONS = ("REASON_TASK_UNAUTHORIZED", "REASON_INVALID_OFFERS")
 """Reasons for a task's failure that are not the agent's fault."""
@@ -103,6 +105,15 @@ def launch(
     # Ask the master to send no more offers.
     pool.submit(framework.call, "SUPPRESS")
     return offers
+
+
+def watch_for_exit(framework: TransientFramework, task: ProbeTask) -> None:
+    """Record a failure if a running task exits at once. Mesos calls it running even if its shell can start nothing."""
+    deadline = time.monotonic() + EXIT_SECONDS
+    while task.running and (event := framework.next_event(deadline - time.monotonic())):
+        status = event.get("update", {}).get("status", {})
+        if status.get("state") == "TASK_FAILED":
+            task.running, task.failure = False, without_unprintable(status.get("message") or "it exits at once")
 
 
 def _handle_event(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:

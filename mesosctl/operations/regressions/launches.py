@@ -66,6 +66,8 @@ def try_launch(
             task = max(usable, key=lambda task: task.agent_id in idle_ids, default=None)
             with TransientFramework(connect, urls, info) as framework:
                 offers = probe_tasks.launch(framework, {task.agent_id: task} if task else {}, pool, awaited_ids)
+                if task:
+                    probe_tasks.watch_for_exit(framework, task)
 
             # Another framework may have taken the resources meanwhile.
             if missing_ids := awaited_ids - offers.keys():

@@ -90,6 +90,12 @@ def test_a_shorter_whitelist_can_be_accepted(cluster):
         cluster.mesosctl("bootstrap", "--yes")
 
 
+def test_a_task_that_exits_at_once_has_not_started(cluster):
+    flags = {"executor_environment_variables": '{"PATH": "/opt/java/bin"}'}
+    with edited(cluster, mesos={"agent": {"flags": flags}}):
+        assert any("status 127" in failure["message"] for failure in fail_bootstrap(cluster).values())
+
+
 def test_offers_must_be_of_use_to_the_same_apps_as_before(cluster):
     marathon = {"flags": {"default_accepted_resource_roles": "slave_public"}}
     with edited(cluster, marathon=marathon, mesos={"agent": {"flags": {"docker_socket": "/run/missing.sock"}}}):
