@@ -66,12 +66,12 @@ CLUSTER = {
         Cost(processes=63, sessions=1, round_trips=1, sent=11_000),
     ),
     ("doctor",): (
-        Cost(processes=539, sessions=1, round_trips=9, sent=148_000),
-        Cost(processes=259, sessions=1, round_trips=7, sent=95_000),
+        Cost(processes=580, sessions=1, round_trips=11, sent=169_000),
+        Cost(processes=289, sessions=1, round_trips=9, sent=114_000),
     ),
     ("verify",): (
-        Cost(processes=695, sessions=1, round_trips=7, sent=198_000),
-        Cost(processes=384, sessions=1, round_trips=5, sent=131_000),
+        Cost(processes=740, sessions=1, round_trips=10, sent=243_000),
+        Cost(processes=416, sessions=1, round_trips=7, sent=166_000),
     ),
 }
 """The costs of a server with all roles and of an agent, measured in a secured cluster that needs no change."""
