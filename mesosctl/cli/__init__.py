@@ -132,6 +132,7 @@ HINTS = {
     "up": "bootstrap installs and configures the hosts, start-cluster starts the services, dev runs a cluster here",
     "destroy": "reset undoes everything on the hosts, app destroy removes an app, lab down removes local hosts",
     "deploy": "app apply deploys apps from files, bootstrap installs and configures the hosts",
+    "get": "app list shows the apps, nodes the agents, status the services",
     "install": "bootstrap installs and configures the hosts",
     "uninstall": "reset undoes everything on the hosts, app destroy removes an app",
     "dev start": "dev --detach starts a cluster in the background",

@@ -119,7 +119,11 @@ def start(*, keep: bool, chosen_ports: Mapping[str, int] | None = None) -> DevCl
     ports = _choose_ports(chosen_ports or {})
 
     home = _record_path().parent
-    home.mkdir(parents=True, exist_ok=True, mode=0o700)
+    try:
+        home.mkdir(parents=True, exist_ok=True, mode=0o700)
+    except OSError as error:
+        fix = "set HOME or XDG_STATE_HOME to a folder that you can write to"
+        raise MesosctlError(f"cannot create {home}: {error.strerror}", fix=fix) from None
     folder = home / "kept" if keep else Path(tempfile.mkdtemp(prefix="run-", dir=home))
     folder.mkdir(exist_ok=True, mode=0o700)
 

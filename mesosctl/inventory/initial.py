@@ -46,7 +46,7 @@ _YAML_ADVICE = (
 _ADVICE_BY_SUFFIX = {
     ".yaml": _YAML_ADVICE,
     ".yml": _YAML_ADVICE,
-    ".ini": "`mesosctl validate {file}` translates an Ansible inventory",
+    ".ini": "`mesosctl validate {file}` prints the hosts of an Ansible inventory",
     ".json": "`mesosctl app apply {file}` deploys an app",
     ".txt": _LIST_ADVICE,
 }

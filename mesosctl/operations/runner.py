@@ -358,7 +358,7 @@ def _prepare_guard(context: ClusterReader, dependents: Dependents) -> LazyGuard 
     stored = baseline.find_stored(context.cluster, context.facts)
     if stored:
         dependents.inherited = stored.apps
-        context.events.warn("note: an earlier change has not passed its check; what worked before it must work again")
+        context.events.warn("note: an earlier change has not passed its check, so this run checks that change too")
     elif not any(may_run(facts, MASTER) for facts in context.facts.values()):
         return None
 

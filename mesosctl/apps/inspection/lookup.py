@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
@@ -41,6 +42,10 @@ def suggest_ids_if_not_found(connection: ClusterConnection, id: str) -> Iterator
         if id in ids:
             raise
         fix = _make_suggestion(id, ids) or f"see: {connection.format_command('list')}"
+        if re.fullmatch(r"/[0-9a-f]{8}(-[0-9a-f]+){4}", id):
+            fix = (
+                f"if that is a deployment that has finished, undo it with: {connection.format_command('rollback')} APP"
+            )
         raise NotFound(error.what, where=error.where, fix=fix) from None
 
 

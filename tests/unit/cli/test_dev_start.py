@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from mesosctl import dev
+from mesosctl.errors import MesosctlError
 
 
 def test_an_interrupted_start_removes_containers_from_the_engine_in_use(tmp_path, monkeypatch):
@@ -22,3 +23,9 @@ def test_an_interrupted_start_removes_containers_from_the_engine_in_use(tmp_path
         dev.start(keep=False)
 
     assert cleaned_sockets == [docker_socket]
+
+
+def test_a_state_folder_that_cannot_be_created_is_no_internal_error(monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", "/proc/missing")
+    with pytest.raises(MesosctlError, match="cannot create /proc/missing"):
+        dev.start(keep=False)
