@@ -68,6 +68,8 @@ SOURCE_READERS = (
 
 GROUPS = {module: fixture for fixture, modules in SHARED.items() for module in modules}
 GROUPS |= dict.fromkeys(SOURCE_READERS, "source_readers")
+# Each of these creates the same mount point, and deletes it at its end.
+GROUPS |= dict.fromkeys(("integration/changes/test_budgets", "integration/changes/test_lock"), "loopback_targets")
 
 SCENARIOS = {
     "open_cluster",
