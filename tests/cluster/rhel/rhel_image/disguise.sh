@@ -57,7 +57,7 @@ mv /usr/bin/python3.11 /usr/libexec/platform-python
 rm /usr/bin/python3
 cat >/usr/bin/python3 <<'END'
 #!/bin/sh
-case ${1-} in -V | --version) echo Python 3.9.18; exit ;; esac
+case $* in -V | --version | *sys.version.split*) echo Python 3.9.18; exit ;; esac
 exec /usr/libexec/platform-python "$@"
 END
 chmod 0755 /usr/bin/python3
