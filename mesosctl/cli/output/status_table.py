@@ -24,7 +24,7 @@ from mesosctl.inspection.status import control_machine
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, merge_problems
-from mesosctl.support.text import format_duration, host_list, host_ranges, plural
+from mesosctl.support.text import format_duration, host_list, host_ranges, list_some, plural
 from mesosctl.tasks.components import COMPONENTS, find_open_ports
 from mesosctl.tasks.status import Description, HostStatus, RoleState, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
@@ -241,6 +241,14 @@ def _format_conclusion(cluster: Cluster, status: ClusterStatus) -> Iterator[str]
     overall = (
         click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
     )
+    disabled = [
+        f"{service.name} on {host.host}"
+        for host in status.hosts
+        for service in host.services
+        if service.state == "active" and not service.enabled
+    ]
+    if disabled:
+        yield f"Would not start after a reboot: {list_some(disabled, 'services')}"
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
     checked_count, host_count = len(status.hosts), len(cluster.hosts)

@@ -443,3 +443,9 @@ def test_every_host_that_differs_is_listed(difference: dict[str, object], capsys
     assert first.startswith("a1-a3 mesos-agent active yes")
     assert set(odd) <= set(" ".join(others).replace(",", "").split())
     assert last == "lost down: timeout"
+
+
+def test_a_disabled_service_is_named_as_the_reason(capsys: pytest.CaptureFixture[str]) -> None:
+    hosts = (*make_agents(["a1"]), *make_agents(["a2"], enabled=False))
+    status_table.show_status(CLUSTER, ClusterStatus(hosts=hosts), verbose=False)
+    assert "Would not start after a reboot: mesos-agent on a2\n" in capsys.readouterr().out
