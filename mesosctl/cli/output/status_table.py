@@ -238,9 +238,6 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
 
 def _format_conclusion(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     """Yield the line that says whether the cluster is green, after advice if it is not."""
-    overall = (
-        click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
-    )
     disabled = [
         f"{service.name} on {host.host}"
         for host in status.hosts
@@ -251,6 +248,10 @@ def _format_conclusion(cluster: Cluster, status: ClusterStatus) -> Iterator[str]
         yield f"Would not start after a reboot: {list_some(disabled, 'services')}"
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
+
+    overall = (
+        click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
+    )
     checked_count, host_count = len(status.hosts), len(cluster.hosts)
     scope = f" (only {checked_count} of {host_count} hosts checked)" if checked_count < host_count else ""
     yield f"status {cluster.name}: {overall}{scope}"

@@ -134,7 +134,7 @@ def _check_python(view: HostView) -> Problem:
     if drawback := find_python_warning(view.facts):
         message, fix = drawback
         return view.warning("python", message, fix)
-    return view.ok("python", version if python.is_systems else f"{version} at {python.path}")
+    return view.ok("python", version if python.belongs_to_os else f"{version} at {python.path}")
 
 
 def _check_java(view: HostView) -> Problem:

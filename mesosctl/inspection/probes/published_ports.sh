@@ -23,7 +23,7 @@ listen() {
 	return 1
 }
 
-# stop_process PID: fails if the pid is no longer that of a process of this test.
+# stop_process PID: stops a process of this test. Fails if it has exited, or another program now has its pid.
 stop_process() { grep -qsaE 'probe: listening|mesosctl-probe' "/proc/$1/cmdline" && kill -TERM "-$1"; }
 
 # publish_port PORT…: prints `published PORT TAG PID` for the first free port, or else the result of probe_container.

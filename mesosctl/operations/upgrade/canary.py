@@ -79,11 +79,8 @@ def roll_out(
         guard = context.lazy_guard.guard if context.lazy_guard else None
         # A rollback would restart services too, and nothing is known against the new version.
         causes = {failure.cause for failure in report.failures.values()}
-        if (
-            report.interrupted
-            or NOT_CHECKED in causes
-            or (causes and causes <= {"connection-lost", "held-back", "quorum"})
-        ):
+        is_merely_stopped = bool(causes) and causes <= {"connection-lost", "held-back", "quorum"}
+        if report.interrupted or NOT_CHECKED in causes or is_merely_stopped:
             return Upgraded(report=report)
 
         if report.failed:

@@ -48,17 +48,17 @@ def resources(
     protection = build_protection(cluster, host, facts)
     if host.has(Role.AGENT):
         must_wait = awaits_settings or bool(protection)
-        desired += _build_agent_resources(cluster, host, facts, first_start, awaits_settings=must_wait)
+        desired += _build_agent_resources(cluster, host, facts, first_start, must_wait=must_wait)
     return [*protection, *desired, *live_restore.resources(cluster, host, facts), *for_reset]
 
 
 def _build_agent_resources(
-    cluster: Cluster, host: Host, facts: Facts, first_start: list[Resource], *, awaits_settings: bool
+    cluster: Cluster, host: Host, facts: Facts, first_start: list[Resource], *, must_wait: bool
 ) -> list[Resource]:
     """Return the engine's certificates, packages and service for an agent.
 
     With `docker.source: none` in the inventory, mesosctl does not manage the engine. The result then has only the
-    certificates of registries.
+    certificates of registries. `must_wait` means that earlier resources must be in place before the engine starts.
     """
     desired = registries.build_ca_resources(cluster, facts)
     if choose_engine_source(cluster, facts) == "none":
@@ -74,7 +74,7 @@ def _build_agent_resources(
         # To save time, mesosctl installs all packages with `may_go_early` in one batch, before any other resource. But
         # installing Docker's package also starts the engine. So the package may go early only if it comes from the
         # distribution, and the engine needs nothing first. For live-restore alone, `goes_first` is enough.
-        may_go_early = find_engine_origin(cluster, facts) == "os" and not (desired or awaits_settings)
+        may_go_early = find_engine_origin(cluster, facts) == "os" and not (desired or must_wait)
         proxy = list_package_manager_variables(cluster)
         desired.append(
             Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)

@@ -124,8 +124,10 @@ def _can_protect_bridges(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def _check_forwarding(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """Refuse a host whose routed or bridged traffic Docker would drop."""
     start = facts.docker_start
     bridges = _list_endangered_bridges(cluster, host, facts, start.busy_bridges)
+
     if start.routes and _may_change_policy(cluster, host, facts):
         text = "the host routes traffic, which Docker would drop whenever it starts while net.ipv4.ip_forward is off"
         fix = (
@@ -138,6 +140,7 @@ def _check_forwarding(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pr
         fix = f"let the host's own firewall rules end with `{rules}`, also after a reboot, and then accept this"
     else:
         return
+
     yield Problem("docker-forwarding", (host.name,), text, fix, may_be_accepted=True)
 
 
@@ -148,6 +151,7 @@ def _opens_port(setting: ZoneSetting) -> bool:
 
 
 def _check_firewalld(name: str, facts: Facts) -> Iterator[Problem]:
+    """Refuse a host on which a reload of firewalld would close ports, or whose firewalld does not answer."""
     openings = [setting for setting in facts.docker_start.unsaved if _opens_port(setting)]
     if openings:
         loss = f"which would close what is not saved: {', '.join(setting.value for setting in openings)}"
@@ -162,5 +166,6 @@ def _check_firewalld(name: str, facts: Facts) -> Iterator[Problem]:
         fix = "make `firewall-cmd --list-all-zones` work on the host"
     else:
         return
+
     text = f"Docker's first start reloads firewalld, {loss}"
     yield Problem("firewall-unsaved", (name,), text, fix, may_be_accepted=True)

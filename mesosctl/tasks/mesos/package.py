@@ -153,7 +153,7 @@ def _list_prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[
     python = choose_python(facts) if runs_bundled(cluster, host, facts) else None
     if python and python.package:
         yield _install_os_packages(cluster, facts, python.package)
-    elif python and not python.is_systems:
+    elif python and not python.belongs_to_os:
         is_in_use = f"[ {bundled_release(cluster)}/lib/mesosctl/bin/python3 -ef {sh(python.path)} ]"
         note = format_note(f"Mesos will run on {python.path}, which is not the system's Python")
         yield Command(name="Python", check=f"{is_in_use} || {note}", apply=":")

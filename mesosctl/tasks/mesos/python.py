@@ -36,7 +36,7 @@ class Python(NamedTuple):
     package: str = ""
 
     @property
-    def is_systems(self) -> bool:
+    def belongs_to_os(self) -> bool:
         """Whether the interpreter belongs to the operating system."""
         return self.path.startswith("/usr/bin/")
 

@@ -112,7 +112,7 @@ class RouteSwitch:
             return best
 
         state = states[present]
-        # A new leader repeats the trial of the newest version, which must not undo the switch.
+        # A new leader watches the newest version again for its stable time, which must not undo the switch.
         is_sufficient = state is Availability.UNKNOWN or (state.is_working and None in (present, best))
         return present if is_sufficient or state is states[best] or not states[best].is_working else best
 
