@@ -29,7 +29,7 @@ SETTINGS = {
 @pytest.mark.parametrize("release", Release)
 def test_every_difference_is_declared(state_home, tmp_path, release):
     with (
-        temporary_lab(f"whole-{release}", 1, ImageKind.PLAIN, release) as lab,
+        temporary_lab(release.value, 1, ImageKind.PLAIN, release) as lab,
         lab_proxy.running(lab.host("h1").address, tmp_path / "proxy") as proxy,
     ):
         lab_proxy.cut_off(lab)
