@@ -41,10 +41,17 @@ def run(
 
 def play(cluster: Cluster, *arguments: str, playbook: str = "site.yml", programs: Path = BIN) -> dict[str, int]:
     """Run a playbook with the Ansible in the folder `programs`, and return `count_changes` of its output."""
+    return count_changes(run_playbook(cluster, *arguments, playbook=playbook, programs=programs))
+
+
+def run_playbook(
+    cluster: Cluster, *arguments: str, playbook: str = "site.yml", programs: Path = BIN, works: bool = True
+) -> str:
+    """Run a playbook, and return what it prints."""
     command = cluster.command(str(programs / "ansible-playbook"), playbook, *arguments)
     with tempfile.TemporaryDirectory() as sockets:  # below a site's home, their paths would be too long
         environment = cluster.environment() | {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
-        return count_changes(run(command, ROLES, environment, programs=programs))
+        return run(command, ROLES, environment, programs=programs, works=works)
 
 
 def count_changes(screen: str) -> dict[str, int]:

@@ -18,6 +18,7 @@ from mesosctl.lab import ImageKind, load
 from tests.cluster.apt import INSTALL
 from tests.cluster.conftest import page
 from tests.cluster.labs import initialized
+from tests.cluster.playbooks import play, run_playbook
 from tests.conftest import temporary_lab
 from tests.helpers.sites import lab_proxy
 from tests.helpers.tiers.demo import APP
@@ -56,10 +57,21 @@ def assert_site_works(cluster):
     eventually(lambda: is_listening(cluster.entry("h2"), 9111))
 
 
+def parse_refusals(message):
+    """Return the host, the id and the advised command of each refusal."""
+    return re.findall(r"- (h\d): .*? \[([a-z-]+)\] .*?`(.*?)`", " ".join(message.split()))
+
+
+def collect_playbook_refusals(cluster, *arguments):
+    screen = run_playbook(cluster, *arguments, works=False)
+    print(screen)
+    return list(dict.fromkeys(parse_refusals(screen)))
+
+
 def follow_advice(cluster, **expected):
     """Check that `bootstrap` is refused with these ids by host, and run the commands that it prints."""
-    message = " ".join(cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr.split())
-    refusals = re.findall(r"- (h\d): .*? \[([a-z-]+)\] .*?`(.*?)`", message)
+    message = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
+    refusals = parse_refusals(message)
     assert {host: id for host, id, _ in refusals} == expected, message
     for host, _, command in refusals:
         cluster.sh(host, f"! command -v dockerd && {command}")
@@ -114,6 +126,40 @@ def test_the_sites_work_survives(state_home, tmp_path):
         cluster.mesosctl("reset", "--data", "--yes-really", lab.name)
         assert_site_works(cluster)
         reboot(cluster)
+        assert_site_works(cluster)
+
+
+def test_the_ansible_roles_refuse_and_protect_the_same(state_home, tmp_path):
+    roles = {"h1": "agent", "h2": ROLES["h2"], "h3": "agent"}
+    with temporary_lab("roles", 3, ImageKind.PLAIN) as lab:
+        cluster = initialized(lab, roles, tmp_path / "inventory.yaml")
+        add_work(cluster, "h1", "add_guests")
+        add_work(cluster, "h2", "add_incomplete_python")
+        add_work(cluster, "h3", "add_guests", "add_routing")
+        add_java_8(cluster, "h2")
+        cluster.sh("h2", f"{INSTALL} firewalld && systemctl start firewalld && firewall-cmd --add-port=9111/tcp")
+        cluster.sh("h1", "apt-get update && apt-mark hold docker.io")
+        assert_site_works(cluster)
+
+        refusals = collect_playbook_refusals(cluster)
+        assert {(host, id) for host, id, _ in refusals} == {
+            ("h1", "package-held"),
+            ("h2", "java-replaced"),
+            ("h2", "firewall-unsaved"),
+            ("h3", "docker-forwarding"),
+        }
+        accepted = "mesosctl_accept=java-replaced,firewall-unsaved,docker-forwarding"
+        assert [id for _, id, _ in collect_playbook_refusals(cluster, "-e", accepted)] == ["package-held"]
+        for host, _, command in refusals:
+            cluster.sh(host, f"! command -v dockerd && ! test -e /var/lib/mesosctl && {command}")
+
+        assert all(play(cluster).values())
+        assert_site_works(cluster)
+        cluster.comes_to_break(set())
+        cluster.mesosctl("plan")
+
+        reboot(cluster)
+        cluster.green_status()
         assert_site_works(cluster)
 
 
