@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import http.client
 import itertools
 import os
@@ -10,7 +11,7 @@ import ssl
 import subprocess
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -26,6 +27,12 @@ IMAGES = {
     "registry.example.com/shop-web:1": EXAMPLE / "web",
     "postgres:15": Path(__file__).with_name("postgres_image"),
 }
+LOGIN = {"Authorization": f"Basic {base64.b64encode(b'clerk:sesame').decode()}"}
+
+
+def make_auth_label() -> str:
+    """Return the value of HAPROXY_n_AUTH that admits `LOGIN`."""
+    return "Office:clerk:" + subprocess.check_output(["openssl", "passwd", "-6", "sesame"], text=True).strip()
 
 
 def load_images(hosts: Lab) -> None:
@@ -64,14 +71,17 @@ class Customers:
     authority: Path
     visits: list[Answer] = field(default_factory=list)
     orders: list[Answer] = field(default_factory=list)
+    protected_paths: list[str] = field(default_factory=list)
+    """Paths that need `LOGIN`. Each is visited with it, and also without it by a stranger."""
+    strangers: list[Answer] = field(default_factory=list)
 
-    def ask(self, method: str, path: str) -> Answer:
+    def ask(self, method: str, path: str, headers: Mapping[str, str] = {}) -> Answer:
         try:
             with self._connect() as channel:
                 # The channel is already encrypted. An HTTPSConnection would load all of the system's authorities.
                 connection = http.client.HTTPConnection(NAME)
                 connection.sock = channel
-                connection.request(method, path)
+                connection.request(method, path, headers=headers)
                 response = connection.getresponse()
                 return Answer(path, time.time(), response.status, response.read().decode())
         except (OSError, http.client.HTTPException) as error:
@@ -96,17 +106,24 @@ class Customers:
 
     @contextmanager
     def shopping(self) -> Iterator[None]:
-        """Up to ten visits and ten orders a second."""
+        """Up to ten visits and ten orders a second, and five visits of each protected path."""
         closed = threading.Event()
 
         def repeat(method: str, paths: Iterator[str], answers: list[Answer]) -> None:
             while not closed.wait(0.1):
                 answers.append(self.ask(method, next(paths)))
 
+        def visit_protected_paths() -> None:
+            while not closed.wait(0.2):
+                for path in self.protected_paths:
+                    self.visits.append(self.ask("GET", path, LOGIN))
+                    self.strangers.append(self.ask("GET", path))
+
         items = (f"/orders/item-{number}" for number in itertools.count(len(self.orders)))
         threads = [
             threading.Thread(target=repeat, args=("GET", itertools.repeat("/"), self.visits)),
             threading.Thread(target=repeat, args=("PUT", items, self.orders)),
+            threading.Thread(target=visit_protected_paths),
         ]
         for thread in threads:
             thread.start()

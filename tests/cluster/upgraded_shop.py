@@ -70,12 +70,13 @@ class Shop:
 
     @contextmanager
     def unharmed(self, step: str, cluster: Cluster, *, requests_may_fail: bool = False) -> Iterator[None]:
-        """Let customers shop during the block, and assert that it costs no task, confirmed order or request.
+        """Let customers shop during the block, and assert that it costs no task, order, request or password.
 
         `cluster` must use the release of mesosctl that the hosts have after the block.
         """
         customers = self.customers
         first_visit, first_order, began = len(customers.visits), len(customers.orders), time.monotonic()
+        customers.strangers.clear()
         with customers.shopping():
             yield
             seconds = time.monotonic() - began
@@ -86,11 +87,14 @@ class Shop:
         answers = customers.visits[first_visit:] + customers.orders[first_order:]
         failures, rows = failed(answers), read_rows(customers)
         print(f"{step}: {seconds:.0f} s, {len(failures)} of {len(answers)} requests failed, {len(rows)} rows")
-        _print_answers(failures)
+        unchallenged = [answer for answer in customers.strangers if answer.status != 401]
+        print(f"    {len(unchallenged)} of {len(customers.strangers)} strangers were not asked for the password")
+        _print_answers(failures + unchallenged)
 
         assert self.tasks <= tasks
         assert customers.list_confirmed_orders() <= rows
         assert requests_may_fail or not failures
+        assert not unchallenged
 
 
 def _print_answers(answers: list[Answer]) -> None:

@@ -26,6 +26,8 @@ from mesosctl.operations.parts.services import make_stop_step
 from mesosctl.operations.regressions import baseline
 from mesosctl.operations.upgrade import canary, down_services, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.problems import Problem
+from mesosctl.problems.refusals import refuse
 from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
@@ -64,7 +66,7 @@ class Rollback(Operation[RollbackPlan, RolledBack]):
         """Plan the rollback of the upgraded hosts.
 
         Raises RefusedError if no host was upgraded, if the upgrade cannot be undone, or if ZooKeeper or the masters
-        would lose their quorum during a restart.
+        would lose their quorum during a restart. So it does if the previous version would misroute an app.
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
@@ -98,7 +100,7 @@ class Rollback(Operation[RollbackPlan, RolledBack]):
             *_warn_of_unrestored_runtimes(context),
             *_warn_of_browser_certificate(context, former),
         ]
-        losses_of_apps, affected_ids = _find_app_losses(context, former.missing_features)
+        losses_of_apps, affected_ids = _find_app_losses(context, former.missing_features, hosts)
         losses += losses_of_apps
         return RollbackPlan(
             **plan.fields(), former=former, hosts=hosts, before=statuses, losses=losses, affected_ids=affected_ids
@@ -143,16 +145,24 @@ def _build_steps(cluster: Cluster, former: upgrade.Former, running: upgrade.Runn
     return [*map(make_stop_step, reversed(lost)), *steps]
 
 
-def _find_app_losses(context: ClusterReader, missing_features: Collection[str]) -> tuple[list[str], set[str]]:
-    """Return warnings about the apps, pods and jobs that use a lost feature, together with their ids."""
+def _find_app_losses(
+    context: ClusterReader, missing_features: Collection[str], hosts: Sequence[Host]
+) -> tuple[list[str], set[str]]:
+    """Return warnings about the apps, pods and jobs that use a lost feature, together with their ids.
+
+    `hosts` are the hosts to roll back. Raises RefusedError if their Marathon would misroute an app.
+    """
     cluster = context.cluster
-    if not (new_fields.could_lose(missing_features) and cluster.with_role(Role.MARATHON)):
+    loses_route_switch = "route_switch" in missing_features and any(host.has(Role.MARATHON) for host in hosts)
+    if not ((loses_route_switch or new_fields.could_lose(missing_features)) and cluster.with_role(Role.MARATHON)):
         return [], set()
     # Get the definitions from any Marathon that is running.
     apps = listing.fetch_from_running(context, excluded_hosts=(), with_jobs=True)
     # Only warn, because a rollback must also work while Marathon is down.
     if not apps:
         return ["cannot check whether apps and jobs use what the previous version lacks"], set()
+    if loses_route_switch:
+        refuse(_check_route_changes(apps))
 
     # The role `names` serves DNS names for apps.
     keeps_names = Role.NAMES not in missing_features and bool(cluster.with_role(Role.NAMES))
@@ -161,6 +171,21 @@ def _find_app_losses(context: ClusterReader, missing_features: Collection[str]) 
     if "moves" in missing_features or "resizing" in missing_features:
         losses += _warn_of_unfinished_volume_changes(context, missing_features)
     return losses, {id for group in affected_groups for id in group.ids}
+
+
+def _check_route_changes(apps: listing.Listing) -> Iterator[Problem]:
+    """Refuse each app whose release has yet to switch its routes, because earlier versions switch them at once."""
+    for app in apps.apps:
+        if app.get("diagnosis", {}).get("hasMixedRoutes"):
+            id = app["id"]
+            text = (
+                f"a release of {id} changes its routes and is not finished. The previous version would give the new "
+                "routes to the old instances too, which can break their URLs or remove their password"
+            )
+            fix = f"wait for the release with `mesosctl app wait {id}`, or undo it with `mesosctl app cancel {id}`"
+            if not app.get("deployments"):
+                fix = f"undo the stopped release with `mesosctl app rollback {id}`"
+            yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
 
 
 def _warn_of_unfinished_volume_changes(context: ClusterReader, missing_features: Collection[str]) -> list[str]:

@@ -70,6 +70,15 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "unfinished-release",
+        meaning="A release that changes an app's ports or routes is under way, and `mesosctl rollback` would restore a "
+        "Marathon up to 0.10.0. That gives the new routes to the old instances too, which can break their URLs or "
+        "remove their password.",
+        advice="Let the release finish, or undo it with `mesosctl app cancel`. If it was stopped, use "
+        "`mesosctl app rollback`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "unfinished-upgrade",
         meaning="An upgrade or a rollback has not reached every service, so the cluster runs a mix of versions and "
         "the upgrade cannot be finalized. `doctor` reports this too.",

@@ -1,10 +1,13 @@
 """Releases that change ports, routes or VIPs, and the deadlines of versions that do not answer."""
 
+from unittest.mock import patch
+
 import pytest
 
 from mesosctl.runtime.marathon.api.names import _build_named_app
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.port_checks import map_ports
+from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
@@ -74,6 +77,75 @@ def test_an_election_does_not_undo_the_switch():
     for _ in range(20):
         assert list(list_served(site)) == ["http://b/"]
         site.run(0.5)
+
+
+def upgrade_during_release(old, new):
+    """Return the leader that takes over a hanging release from a Marathon that stores no routed version."""
+    site = start_site({"v2": REFUSED, "v3": REFUSED}, **old)
+    with patch.object(RouteSwitch, "review"):
+        site.release(cmd="v2", **new)
+        site.run(5)
+    return elect(site)
+
+
+def elect(site):
+    successor = site.fail_over()
+    successor.marathon.note_ingress()
+    successor.run(2)
+    return successor
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "url"),
+    [
+        (make_fields(VHOST="a"), make_fields(VHOST="b"), "http://b/"),
+        (make_fields(VHOST="a", PATH="/x", AUTH=AUTH), make_fields(VHOST="a", PATH="/y", AUTH=AUTH), "http://a/y"),
+        (make_fields(VHOST="a"), make_fields("web admin", VHOST="b"), "http://b/"),
+    ],
+)
+def test_an_upgrade_keeps_the_urls_that_the_earlier_marathon_served(old, new, url):
+    site = upgrade_during_release(old, new)
+    for leader in (site, elect(site)):
+        assert (list_served(leader), leader.diagnosis.has_mixed_routes) == ({url: "v1"}, False)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (make_fields(VHOST="a", AUTH=AUTH), make_fields(VHOST="b")),
+        (make_fields(VHOST="a"), make_fields(VHOST="b", GROUP="external")),
+        (make_fields(VHOST="a"), make_fields("admin web", 1, VHOST="a")),
+    ],
+)
+def test_an_upgrade_undoes_routes_that_expose_or_miss_the_old_instances(old, new):
+    site = upgrade_during_release(old, new)
+    assert (list_served(site), site.diagnosis.has_mixed_routes) == ({"http://a/": "v1"}, True)
+
+
+@pytest.mark.parametrize("name", ["b", "c"])
+def test_inherited_urls_last_through_the_next_release(name):
+    site = upgrade_during_release(make_fields(VHOST="a"), make_fields(VHOST="b"))
+    site.release(cmd="v3", **make_fields(VHOST=name))
+    site.run(5)
+    assert list_served(site) == {"http://b/": "v1"}
+
+    site.answers["v3"] = OPEN
+    site.run(30)
+    assert (list_served(site), site.diagnosis.has_mixed_routes) == ({f"http://{name}/": "v3"}, False)
+
+
+def test_cancelling_an_inherited_release_restores_the_old_urls():
+    site = upgrade_during_release(make_fields(VHOST="a"), make_fields(VHOST="b"))
+    site.marathon.cancel(*site.marathon.list_deployment_ids("/web"))
+    site.run(5)
+    assert (site.commands, list_served(site)) == (["v1"], {"http://a/": "v1"})
+
+
+def test_an_election_does_not_cause_the_switch():
+    site = start_site({"v2": REFUSED})
+    site.release(cmd="v2", **make_fields(VHOST="b"))
+    site = elect(site)
+    assert (list_served(site), site.diagnosis.has_mixed_routes) == ({"http://a/": "v1"}, True)
 
 
 def test_a_path_that_another_app_claims_moves_at_once():

@@ -302,6 +302,9 @@ class Marathon:
             with self._launcher.faults.contain_errors(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
                 self.residents.resume_hold(instance)
+        for app in self._apps.values():
+            with self._launcher.faults.contain_errors(app.id, "take over its routes"):
+                self._switch.take_over(app, self.instances(app.id))
         self._review_routes(self._apps)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
@@ -457,6 +460,8 @@ class Marathon:
         # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
         diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
+        if self.has_ingress and self.release_records.get(app.id).routed:
+            diagnosis = _replace(diagnosis, has_mixed_routes=True)
         if turn and diagnosis.deploying and (target := self.rollbacks.predict_cancellation(turn.deployment, app.id)):
             progress = _replace(diagnosis.deploying, cancel_version=target.version, cancel_instances=target.instances)
             return _replace(diagnosis, deploying=progress)

@@ -22,7 +22,8 @@ from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
 from mesosctl.runtime.marathon.core.structs import Goal, Instance
 from mesosctl.shared.marathon_model import App, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.ports import Availability
-from mesosctl.shared.marathon_model.succession import Routing, find_own_routing
+from mesosctl.shared.marathon_model.consequences import describe_lifted_restrictions
+from mesosctl.shared.marathon_model.succession import Routing, find_own_routing, list_routes, pair_routes
 
 LINGER_SECONDS = 8.0
 """How long the old instances stay after a switch.
@@ -46,9 +47,26 @@ class RouteSwitch:
     """A cache of `find_own_routing`, by app id and the two configurations."""
     lingering: set[str] = field(default_factory=set)
     """The apps whose routes have switched within the last `LINGER_SECONDS`."""
+    _inherited: dict[tuple[str, str], App] = field(default_factory=dict)
+    """The later version whose routes Marathon 0.10.0 gave to old instances, by app id and their configuration."""
+
+    def take_over(self, app: App, instances: Sequence[Instance]) -> None:
+        """Keep the routes that Marathon 0.10.0 has switched at the start of a release. Call this before `review`.
+
+        Clients may already use the new names and paths, so a return to the old ones would cost their requests. A moved
+        port or a lifted restriction is still undone, because it has broken or exposed the old instances.
+        """
+        if self.records.get(app.id).routed:
+            return
+        for configuration, old in {config_version(one.app): one.app for one in instances}.items():
+            if isinstance(old, App) and find_own_routing(old, app) and _keeps_ports_and_restrictions(old, app):
+                self._inherited[app.id, configuration] = app
 
     def review(self, app_id: str, app: RunSpec | None, instances: Sequence[Instance]) -> None:
         """Choose the app's routed version. Call this after each change of its definition or its instances."""
+        if app:  # a version that is restored gets its own routes back
+            self._inherited.pop((app_id, config_version(app)), None)
+
         routed = self._choose_version(app, instances) if isinstance(app, App) else None
         if isinstance(app, App) and isinstance(routed, App) and self._find_routing(routed, app):
             self.held[app_id] = routed
@@ -88,7 +106,7 @@ class RouteSwitch:
         if chosen != present and app.id not in self.lingering:
             self.lingering.add(app.id)
             self.clock.after(LINGER_SECONDS, partial(self._end_lingering, app.id))
-        return max((instance.app for instance in groups[chosen]), key=config_version)
+        return max((self._get_route_source(instance.app) for instance in groups[chosen]), key=config_version)
 
     def _has_enough(self, app: App, groups: _Groups, present: Routing) -> bool:
         """Return whether enough new instances are available to take over from those with the routing `present`."""
@@ -116,7 +134,12 @@ class RouteSwitch:
         is_sufficient = state is Availability.UNKNOWN or (state.is_working and None in (present, best))
         return present if is_sufficient or state is states[best] or not states[best].is_working else best
 
+    def _get_route_source(self, version: RunSpec) -> RunSpec:
+        """Return the definition that has the routes for the instances of a version."""
+        return self._inherited.get((version.id, config_version(version)), version)
+
     def _find_routing(self, version: RunSpec, app: App) -> Routing | None:
+        version = self._get_route_source(version)
         key = own, newest = config_version(version), config_version(app)
         if own == newest or not isinstance(version, App):
             return None
@@ -128,6 +151,12 @@ class RouteSwitch:
     def _end_lingering(self, app_id: str) -> None:
         self.lingering.remove(app_id)
         self.reconcile(app_id)
+
+
+def _keeps_ports_and_restrictions(old: App, new: App) -> bool:
+    """Return whether each routed port of `old` has the same index in `new`, and loses no restriction there."""
+    kept = {route.index for route, successor in pair_routes(old, new) if route.index == successor.index}
+    return len(kept) == len(list_routes(old)) and not any(describe_lifted_restrictions(old, new))
 
 
 def _are_all_launched(app: RunSpec, instances: Sequence[Instance]) -> bool:

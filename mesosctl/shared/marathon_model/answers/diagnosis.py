@@ -335,6 +335,8 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     awaiting_restore: tuple[HeldInstance, ...] = msgspec.field(name="awaitingRestore", default=())
     within_declared_time: bool = msgspec.field(name="withinDeclaredTime", default=False)
     """Whether a change waits for an instance that starts or stops within the time that its definition allows."""
+    has_mixed_routes: bool = msgspec.field(name="hasMixedRoutes", default=False)
+    """Whether the instances need different routes, so that the ingress serves only some. False up to Marathon 0.10."""
 
     @property
     def is_only_awaiting_restore(self) -> bool:
