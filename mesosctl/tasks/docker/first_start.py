@@ -134,14 +134,13 @@ def _check_forwarding(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pr
             "to forward on all interfaces from each boot on, run on the host: "
             "`echo net.ipv4.ip_forward=1 | sudo tee /etc/sysctl.d/zz-forwarding.conf | sudo sysctl -p -`"
         )
-    elif bridges and start.drop_in is None and not _can_protect_bridges(cluster, host, facts):
+        yield Problem("docker-forwarding", (host.name,), text, fix, may_be_accepted=True)
+
+    if bridges and start.drop_in is None and not _can_protect_bridges(cluster, host, facts):
         text = f"Docker would cut off the guests on {', '.join(bridges)}"
         rules = "; ".join(f"iptables -A FORWARD -i {name} {BRIDGED_RULE}" for name in bridges)
         fix = f"let the host's own firewall rules end with `{rules}`, also after a reboot, and then accept this"
-    else:
-        return
-
-    yield Problem("docker-forwarding", (host.name,), text, fix, may_be_accepted=True)
+        yield Problem("docker-forwarding", (host.name,), text, fix, may_be_accepted=True)
 
 
 def _opens_port(setting: ZoneSetting) -> bool:

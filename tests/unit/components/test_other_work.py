@@ -79,6 +79,12 @@ def test_forwarded_traffic_is_protected_or_the_run_is_refused(facts, protection,
     assert [refusal.id for refusal in list_refusals(first_start, facts)] == ["docker-forwarding"] * is_refused
 
 
+def test_a_router_with_guests_learns_of_both_dangers_before_it_accepts_them():
+    routing, bridging = list_refusals(first_start, read_facts(ROUTES, GUESTS, FILTERED, SITE_RULE))
+    assert "routes traffic" in routing.text
+    assert "guests on br0" in bridging.text
+
+
 def test_the_drop_in_is_written_before_the_package_starts_docker():
     first, *others = engine.resources(CLUSTER, HOST, read_facts(GUESTS))
     assert first.id.endswith("mesosctl-bridges.conf")
