@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.cluster.apache import apache_data, apache_differences, apache_docker, apache_secrets
+from tests.cluster.apache import apache_data, apache_differences, apache_docker, apache_edits, apache_secrets
 from tests.cluster.apache.clusters import AGENTS, SPARE
 from tests.cluster.conftest import Cluster
 from tests.helpers.waiting import eventually
@@ -68,6 +68,9 @@ class Scenario:
 
     def test_a_job_shows_only_its_own_output(self, cluster: Cluster) -> None:
         apache_differences.run_a_job(cluster)
+
+    def test_only_a_harmful_edit_fails(self, cluster: Cluster) -> None:
+        apache_edits.judge_edits(cluster)
 
     def test_a_restart_of_docker_leaves_no_container_behind(self, cluster: Cluster) -> None:
         apache_docker.restart_docker(cluster, AGENTS, "nginx")
