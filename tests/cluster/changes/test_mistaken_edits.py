@@ -204,7 +204,8 @@ def test_marathon_is_asked_with_its_installed_settings_what_apps_will_lose(clust
     mesos = {
         "authentication": {"credentials": dict.fromkeys(("ops", "marathon"), "env:PASSWORD"), "marathon": "marathon"}
     }
-    with edited(cluster, secure=False, names={"enabled": False}, zookeeper=zookeeper, mesos=mesos):
+    # Only a secured cluster can have `ingress.domains`.
+    with edited(cluster, secure=False, ingress={}, names={"enabled": False}, zookeeper=zookeeper, mesos=mesos):
         accepted = ("--accept", "cluster-secured", "--accept", "agent-tls")
         assert "/back [lost-names]" in cluster.mesosctl("plan", *accepted, expect=ExitCode.REFUSED).stderr
 
