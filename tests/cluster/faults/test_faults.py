@@ -48,6 +48,12 @@ def ready(five: Cluster) -> Cluster:
     return five
 
 
+def demand_missing_java(cluster: Cluster) -> None:
+    """Remove Java's package from h1, and name it in the inventory. Otherwise the remaining runtime would suffice."""
+    cluster.edit(lambda document: document.update(java={"package": "default-jre-headless"}))
+    cluster.sh("h1", FORGET_JAVA)
+
+
 def failures(report: dict[str, Any]) -> dict[str, dict[str, str]]:
     return {name: host["failure"] for name, host in report["hosts"].items() if host["failure"]}
 
@@ -165,7 +171,8 @@ def test_a_file_system_that_became_read_only(ready: Cluster) -> None:
 
 
 def test_package_sources_out_of_reach(ready: Cluster) -> None:
-    ready.sh("h1", f"{FORGET_JAVA}; rm -rf /var/lib/apt/lists/*")
+    demand_missing_java(ready)
+    ready.sh("h1", "rm -rf /var/lib/apt/lists/*")
     ready.edit(lambda document: document.update(proxy={"http": "http://127.0.0.1:9"}))
     report = ready.report("bootstrap", "--yes", "--accept", "proxy-unreachable", "--limit", "h1", expect=1)
     assert causes(report) == {"h1": "package-download"}
@@ -176,7 +183,8 @@ def test_package_sources_out_of_reach(ready: Cluster) -> None:
 
 
 def test_software_that_is_in_the_way(ready: Cluster) -> None:
-    ready.sh("h1", f"{FORGET_JAVA}; {RIVAL}")
+    demand_missing_java(ready)
+    ready.sh("h1", RIVAL)
     before = ready.sh("h1", "dpkg -l; cat /var/lib/mesosctl/manifest")
     accept = ("--accept", "package-removal:rival")
     said = ready.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
