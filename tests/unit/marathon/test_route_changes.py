@@ -31,6 +31,10 @@ def make_fields(ports="web", index=0, **labels):
     }
 
 
+def make_stripped_fields(path):
+    return make_fields(VHOST="a", PATH=path, HTTP_BACKEND_PROXYPASS_PATH=path)
+
+
 def make_app(fields):
     return parse_app({"id": "/web", "cmd": "x", **fields})
 
@@ -101,6 +105,8 @@ def elect(site):
         (make_fields(VHOST="a"), make_fields(VHOST="b"), "http://b/"),
         (make_fields(VHOST="a", PATH="/x", AUTH=AUTH), make_fields(VHOST="a", PATH="/y", AUTH=AUTH), "http://a/y"),
         (make_fields(VHOST="a"), make_fields("web admin", VHOST="b"), "http://b/"),
+        (make_fields(VHOST="a"), make_stripped_fields("/y"), "http://a/y"),
+        (make_stripped_fields("/x"), make_stripped_fields("/y"), "http://a/y"),
     ],
 )
 def test_an_upgrade_keeps_the_urls_that_the_earlier_marathon_served(old, new, url):
@@ -115,6 +121,9 @@ def test_an_upgrade_keeps_the_urls_that_the_earlier_marathon_served(old, new, ur
         (make_fields(VHOST="a", AUTH=AUTH), make_fields(VHOST="b")),
         (make_fields(VHOST="a"), make_fields(VHOST="b", GROUP="external")),
         (make_fields(VHOST="a"), make_fields("admin web", 1, VHOST="a")),
+        (make_fields(VHOST="a"), make_fields(VHOST="b", HTTP_BACKEND_PROXYPASS_PATH="/x")),
+        (make_fields(VHOST="a", HTTP_BACKEND_PROXYPASS_PATH="/x"), make_fields(VHOST="b")),
+        (make_fields(VHOST="a"), make_fields(VHOST="b", BACKEND_PROTOCOL="h2")),
     ],
 )
 def test_an_upgrade_undoes_routes_that_expose_or_miss_the_old_instances(old, new):

@@ -57,6 +57,9 @@ NAMED = {
     "a crashing release removes the restrictions": Scenario(
         (Apply(CRASHES, routes=Routes()),), routes=Routes(password=1, network=1)
     ),
+    "an earlier leader interrupts a release that changes the prefix": Scenario(
+        (Apply(CRASHES, routes=Routes(strips_prefix=True)), Elect(is_earlier=True), Wait(10)), routes=Routes(name=1)
+    ),
     "a late crash changes the host name": Scenario(
         (Apply(CRASHES_LATE, stable=30, routes=Routes(name=1, password=1)),), routes=Routes()
     ),
