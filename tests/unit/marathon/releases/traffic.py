@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
-from tests.unit.marathon.releases.agents import PREFIX, Agents, Task
+from tests.unit.marathon.releases.agents import PREFIX, Agents, Routes, Task
 from tests.unit.marathon.releases.referee import BrokenInvariant, Invariant, Referee
 
 PATH = f"{PREFIX}/cart"
@@ -18,6 +18,8 @@ class Traffic:
         self._backends: list[tuple[IngressRoute, list[Upstream]]] = []
         self._steady: set[str] = set()
         """The tasks that have served requests, and have done nothing wrong since."""
+        self._inherited: dict[tuple[str, str], set[Routes]] = {}
+        """The routes of later versions that an earlier Marathon gave to old instances, by app and their version."""
 
     def follow(self, marathon: Marathon) -> None:
         """Fetch the routes as an ingress does."""
@@ -39,7 +41,7 @@ class Traffic:
             # A plain request, or a good version without a port, lets a process count as working.
             if (app.is_unprotected and not app.definition.healthChecks) or app.may_ignore_port:
                 self._steady -= {task.id for task in tasks}
-            answering = {task.version for task in tasks if task.listens and task in reached[task.host_name]}
+            answering = {task.version for task in tasks if task.listens and self._is_reached(task, reached)}
             for task in tasks:
                 substitutes = answering & app.worked if task.version in app.worked else answering
                 if task.id in self._steady and not substitutes:
@@ -49,8 +51,19 @@ class Traffic:
         """Excuse the tasks that are not in use, because a new leader must probe them before they get requests."""
         self._steady &= {upstream.task for _, upstreams in self._backends for upstream in upstreams}
 
+    def note_earlier_routing(self) -> None:
+        """Allow the present instances to keep the newest names and restrictions, as Marathon up to 0.10.0 set them."""
+        for id, app in self._referee.apps.items():
+            for task in self._agents.list_tasks(id):
+                self._inherited.setdefault((id, task.version), set()).add(self._agents.routes[id, app.definition.cmd])
+
     def forget_tasks(self) -> None:
         self._steady.clear()
+
+    def _is_reached(self, task: Task, reached: dict[str, list[Task]]) -> bool:
+        """Return whether the task gets requests by its own host name, or by one that it has inherited."""
+        routes = (task.routes, *self._inherited.get((task.app, task.version), ()))
+        return any(task in reached[one.format_host(task.app)] for one in routes)
 
     def _request(self, host: str) -> list[Task]:
         """Return the tasks that a request for PATH may reach, after checking how it reaches them."""
@@ -73,5 +86,8 @@ class Traffic:
         if not self._referee.apps[task.app].definition.ports:
             newest = own
         demanded = (newest.auth or own.auth, newest.networks or own.networks)
-        if (route.auth, route.networks) != demanded:
+        inherited = self._inherited.get((task.app, task.version), ())
+        allowed = {demanded, *((newest.auth or one.auth, newest.networks or one.networks) for one in inherited)}
+        keeps_restrictions = (route.auth or not own.auth) and (route.networks or not own.networks)
+        if (route.auth, route.networks) not in allowed or not keeps_restrictions:
             raise BrokenInvariant(Invariant.ACCESS, f"{task.app}: {task.version} is not served with {demanded}")
