@@ -225,11 +225,16 @@ class ClusterReader:
 
     # Trying steps
 
-    def check_steps(self, steps: Sequence[Step], *, revert: bool = False) -> None:
-        """Raise RefusedError if the safety checks would refuse these steps on the selected hosts now."""
-        if gate.select_checks(steps, revert=revert):
-            with self.open_run() as run:
-                workflow.check_and_prepare(run, steps, Mode(write=False, revert=revert), self._workflow_inputs())
+    def check_steps(self, steps: Sequence[Step], *, revert: bool = False) -> Report | None:
+        """Raise RefusedError if the safety checks would refuse these steps on the selected hosts now.
+
+        Returns the report with the hosts that could not be checked, or None if the steps need no checks.
+        """
+        if not gate.select_checks(steps, revert=revert):
+            return None
+        with self.open_run() as run:
+            workflow.check_and_prepare(run, steps, Mode(write=False, revert=revert), self._workflow_inputs())
+        return run.report
 
     def dry_run_steps(self, steps: Sequence[Step], *, revert: bool = False, diff: bool = False) -> Report:
         """Return what the steps would change on the selected hosts. After Ctrl-C, the report so far is returned.

@@ -62,7 +62,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         packages = self._resolve_packages(context)
         before, status_report = canary.gather_statuses(context)
         canary.require_answers(context, status_report)
-        context.check_steps(upgrade.upgrade_steps(packages))
+        if check_report := context.check_steps(upgrade.upgrade_steps(packages)):
+            canary.require_answers(context, check_report)
         library_plan = libraries.plan_libraries(context)
         steps = upgrade.upgrade_steps(packages, library_plan.renewed_hosts)
         report = context.dry_run_steps(steps, diff=context.diff)

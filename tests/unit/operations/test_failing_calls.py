@@ -99,9 +99,10 @@ def test_a_failed_call_is_noticed_and_does_no_further_harm(cluster, scenario, tm
     assert not violations, "\n".join(violations)
 
 
-def test_an_upgrade_changes_nothing_if_a_host_misses_a_query_of_the_plan(cluster):
+@pytest.mark.parametrize("kind", ["query", "packages", "occupants"])
+def test_an_upgrade_changes_nothing_if_a_host_misses_a_query_of_the_plan(cluster, kind):
     cluster.set(*GOOD_EDITS[0])
-    outcome = cluster.run("upgrade -y", Failure(Call("a1", "query", 0), "timeout", lasts=False))
+    outcome = cluster.run("upgrade -y", Failure(Call("a1", kind, 0), "timeout", lasts=False))
     assert (outcome.code, outcome.effects) == (ExitCode.FAILED, set())
 
 
