@@ -54,8 +54,9 @@ class Traffic:
     def note_earlier_routing(self) -> None:
         """Allow the present instances to keep the newest names and restrictions, as Marathon up to 0.10.0 set them."""
         for id, app in self._referee.apps.items():
-            for task in self._agents.list_tasks(id):
-                self._inherited.setdefault((id, task.version), set()).add(self._agents.routes[id, app.definition.cmd])
+            if newest := self._agents.routes.get((id, app.definition.cmd)):
+                for task in self._agents.list_tasks(id):
+                    self._inherited.setdefault((id, task.version), set()).add(newest)
 
     def forget_tasks(self) -> None:
         self._steady.clear()
