@@ -56,7 +56,9 @@ def up(name: str) -> None:
     cluster = read(inventory).cluster
     password = proxy.folder / "password"
     write_private(password, proxy.password)
-    login = f"{{http: &url '{proxy.address}', https: *url, username: {lab_proxy.USER}, password: 'file:{password}'}}"
+    # `proxy set` cannot edit a YAML anchor, so the address is written twice.
+    addresses = f"http: '{proxy.address}', https: '{proxy.address}'"
+    login = f"{{{addresses}, username: {lab_proxy.USER}, password: 'file:{password}'}}"
     text = readme_inventory([host.address for host in hosts.hosts], login) + f"ssh: {{key: '{hosts.key}'}}\n"
     inventory.write_text(f"name: {cluster.name}\n{text}" if cluster else text)
 
