@@ -11,9 +11,11 @@ iptables -w -D FORWARD -j $PORTS_CHAIN; iptables -w -F $PORTS_CHAIN; iptables -w
 
 # copy_rules TABLE TARGET: copies Docker's rules with that target.
 copy_rules() {
+	# Read first: the legacy iptables-restore holds its lock while it waits for input, and would block the listing forever.
+	docker_rules=$(iptables -w -t "$1" -S DOCKER) || return
 	{
 		printf '*%s\n:%s - [0:0]\n' "$1" $PORTS_CHAIN
-		iptables -w -t "$1" -S DOCKER | sed -n "/ -j $2/s/^-A DOCKER /-A $PORTS_CHAIN /p"
+		printf '%s\n' "$docker_rules" | sed -n "/ -j $2/s/^-A DOCKER /-A $PORTS_CHAIN /p"
 		echo COMMIT
 	} | iptables-restore -w --noflush
 }
