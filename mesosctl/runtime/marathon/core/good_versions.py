@@ -85,7 +85,7 @@ class GoodVersions:
         is_fresh = self.clock.monotonic() < self._promoted_at.get(app_id, -math.inf) + SINGLE_PROBE_SECONDS
         if app and sample and (is_fresh or self.assessor.compute_start_time_left(sample[0]) > -PATIENCE):
             self.survey_ports(app, samples)
-            return SINGLE_PROBE_SECONDS
+            return self.ports.compute_seconds_until_next_probe(app_id)
         self._promoted_at.pop(app_id, None)
         return math.inf
 

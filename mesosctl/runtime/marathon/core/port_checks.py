@@ -237,6 +237,12 @@ class PortChecks:
         self._effects.probe(probe)
         return PortState.PENDING
 
+    def compute_seconds_until_next_probe(self, app_id: str) -> float:
+        """Return how soon the result of one of the app's single probes expires, so that a query sends another."""
+        now, tests = self._clock.monotonic(), self._tests.get(app_id, {}).values()
+        left = (test.asked_at + SINGLE_PROBE_SECONDS - now for test in tests if test.state is not PortState.OPEN)
+        return min((seconds for seconds in left if seconds > 0), default=SINGLE_PROBE_SECONDS)
+
     def warn_of_silence(self, instance: Instance, index: int) -> None:
         """Give an app without checks a warning for a while, because Marathon had to do without a port's answer."""
         app = instance.app
