@@ -263,6 +263,8 @@ class InstanceLifecycle:
             self._give_up(instance, instance.condition)
         else:
             self.kills.kill(instance, is_unhealthy=self._health.healthy(instance) is False)
+            # The task gets no more requests, so the routes may have to switch to another version.
+            self._instances.report_app_changed(instance.app_id)
 
     def on_connected(self) -> None:
         """Resend the kills that the master may have missed, and start the timers of unreachable instances."""

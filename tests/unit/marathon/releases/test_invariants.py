@@ -76,6 +76,21 @@ NAMED = {
     "a failing release gives up a service port while another app needs one": Scenario(
         (Apply(CRASHES, routes=Routes()), Apply(worker=WORKS, routes=Routes(index=2))), routes=Routes(index=1)
     ),
+    "the routed instance is killed beside one of an abandoned version": Scenario(
+        (
+            Apply(WORKS, stable=30, routes=Routes(password=1)),
+            Wait(10),
+            Scale(3, force=True),
+            Apply(HANGS, force=True, routes=Routes(name=2)),
+            Wait(5),
+            Kill(),
+        ),
+        Shape(instances=1, has_health_check=True),
+        routes=Routes(),
+    ),
+    "the only instance is killed soon after it has opened its port": Scenario(
+        (Kill(), Apply(HANGS)), Shape(instances=1, first=SLOW, timings=Timings(start=8))
+    ),
     "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
     "new instances fail health checks during their trial": Scenario(
         (Apply(WORKS, stable=30), Wait(10), Falter()),
