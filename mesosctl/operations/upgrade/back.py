@@ -65,8 +65,8 @@ class Rollback(Operation[RollbackPlan, RolledBack]):
     def plan(self, context: ClusterReader) -> RollbackPlan:
         """Plan the rollback of the upgraded hosts.
 
-        Raises RefusedError if no host was upgraded, if the upgrade cannot be undone, or if ZooKeeper or the masters
-        would lose their quorum during a restart. So it does if the previous version would misroute an app.
+        Raises RefusedError if no host was upgraded, if the upgrade cannot be undone, if the previous version would
+        misroute an app, or if ZooKeeper or the masters would lose their quorum during a restart.
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
@@ -100,7 +100,7 @@ class Rollback(Operation[RollbackPlan, RolledBack]):
             *_warn_of_unrestored_runtimes(context),
             *_warn_of_browser_certificate(context, former),
         ]
-        losses_of_apps, affected_ids = _find_app_losses(context, former.missing_features, hosts)
+        losses_of_apps, affected_ids = _check_apps(context, former.missing_features, hosts)
         losses += losses_of_apps
         return RollbackPlan(
             **plan.fields(), former=former, hosts=hosts, before=statuses, losses=losses, affected_ids=affected_ids
@@ -145,7 +145,7 @@ def _build_steps(cluster: Cluster, former: upgrade.Former, running: upgrade.Runn
     return [*map(make_stop_step, reversed(lost)), *steps]
 
 
-def _find_app_losses(
+def _check_apps(
     context: ClusterReader, missing_features: Collection[str], hosts: Sequence[Host]
 ) -> tuple[list[str], set[str]]:
     """Return warnings about the apps, pods and jobs that use a lost feature, together with their ids.
@@ -160,7 +160,9 @@ def _find_app_losses(
     apps = listing.fetch_from_running(context, excluded_hosts=(), with_jobs=True)
     # Only warn, because a rollback must also work while Marathon is down.
     if not apps:
-        return ["cannot check whether apps and jobs use what the previous version lacks"], set()
+        risk = ", or whether a release is changing routes. Its old instances could lose their URLs or their password"
+        warning = "cannot check whether apps and jobs use what the previous version lacks"
+        return [warning + risk if loses_route_switch else warning], set()
     if loses_route_switch:
         refuse(_check_route_changes(apps))
 

@@ -231,6 +231,16 @@ def test_a_rollback_is_refused_while_it_would_switch_routes(deployments, advice,
     cli("rollback -n", 2)
 
 
+@pytest.mark.parametrize(("lacks", "names_passwords"), [("route_switch", True), ("limits", False)])
+def test_a_rollback_without_marathon_names_what_it_cannot_check(lacks, names_passwords, workload, cli, monkeypatch):
+    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], missing_features=[lacks])
+    monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
+    monkeypatch.setattr("mesosctl.operations.upgrade.back.listing.fetch_from_running", lambda *_, **__: None)
+    message = " ".join(cli("rollback -n", 2).err.split())
+    assert "cannot check whether apps" in message
+    assert ("their password" in message) == names_passwords
+
+
 def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):
     monkeypatch.setattr(secure, "_update_zookeeper_acls", Mock())
     monkeypatch.setattr(secure, "_bootstrap", Mock())

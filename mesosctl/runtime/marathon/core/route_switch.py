@@ -23,8 +23,7 @@ from mesosctl.runtime.marathon.core.structs import Goal, Instance
 from mesosctl.shared.marathon_model import App, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.ports import Availability
 from mesosctl.shared.marathon_model.consequences import describe_lifted_restrictions
-from mesosctl.shared.marathon_model.ingress import IngressRoute
-from mesosctl.shared.marathon_model.succession import Routing, find_own_routing, list_routes, pair_routes
+from mesosctl.shared.marathon_model.succession import Routing, find_own_routing, forwards_alike
 
 LINGER_SECONDS = 8.0
 """How long the old instances stay after a switch.
@@ -60,7 +59,9 @@ class RouteSwitch:
         if self.records.get(app.id).routed:
             return
         for configuration, old in {config_version(one.app): one.app for one in instances}.items():
-            if isinstance(old, App) and find_own_routing(old, app) and _suits_old_instances(old, app):
+            if not (isinstance(old, App) and find_own_routing(old, app)):
+                continue
+            if forwards_alike(old, app) and not any(describe_lifted_restrictions(old, app)):
                 self._inherited[app.id, configuration] = app
 
     def review(self, app_id: str, app: RunSpec | None, instances: Sequence[Instance]) -> None:
@@ -152,24 +153,6 @@ class RouteSwitch:
     def _end_lingering(self, app_id: str) -> None:
         self.lingering.remove(app_id)
         self.reconcile(app_id)
-
-
-def _suits_old_instances(old: App, new: App) -> bool:
-    """Return whether `new` forwards requests to each routed port as `old` does, and lifts no restriction."""
-    kept = {route.index for route, successor in pair_routes(old, new) if _forward_alike(route, successor)}
-    return len(kept) == len(list_routes(old)) and not any(describe_lifted_restrictions(old, new))
-
-
-def _forward_alike(old: IngressRoute, new: IngressRoute) -> bool:
-    """Return whether two routes have the same port and protocol, and another prefix changes no path for the task."""
-    has_same_paths = old.strip_prefix == new.strip_prefix or _strip_paths(old) == _strip_paths(new)
-    return has_same_paths and (old.index, old.protocol) == (new.index, new.protocol)
-
-
-def _strip_paths(route: IngressRoute) -> set[tuple[str, str]]:
-    """Return each path as the tasks receive it, together with the prefix if only some of its requests lose that."""
-    prefix, paths = route.strip_prefix or "", route.paths or ("/",)
-    return {(path.removeprefix(prefix).strip("/"), "" if path.startswith(prefix) else prefix) for path in paths}
 
 
 def _are_all_launched(app: RunSpec, instances: Sequence[Instance]) -> bool:
