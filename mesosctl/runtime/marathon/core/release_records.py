@@ -222,11 +222,17 @@ class ReleaseRecords:
         if policy is None:
             return None
         release = replace(self._begin_release(record, deployment, policy, old, new), restores=restores)
-        if not (old and release.target and is_same_definition(old, new)):
+        if not (old and release.target):
             return release
 
+        returns_to_old = is_same_definition(self.get_definition(old.id, release.target), old)
+        if not is_same_definition(old, new):
+            # An overridden restart hands on the restarted version as its target, which may never have worked.
+            prefers_good = returns_to_old and release.target_instances and record.last_good
+            return replace(release, target=record.last_good) if prefers_good else release
+
         # A restart must not end on another definition. If it has to protect one, it gets no rollback.
-        if is_same_definition(self.get_definition(old.id, release.target), old):
+        if returns_to_old:
             return release
         if earlier or not self._runs_alone(old):
             return replace(

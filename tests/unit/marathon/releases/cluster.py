@@ -317,7 +317,7 @@ class Cluster:
         deployment = self._send({id: {"instances": instances}}, check, force=force)
         if was_idle:
             self._before_scaling[deployment.id] = before
-        self._referee.note_scaling(self._marathon.apps[id])
+        self._referee.note_scaling(self._marathon.apps[id], is_move=bool(check and check.is_move))
         self._observe_marathon()
 
     def _kill(self, id: str, tasks: list[Task], *, scale: bool) -> None:

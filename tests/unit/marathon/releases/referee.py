@@ -77,6 +77,8 @@ class Expectation:
     """Whether the definition has certainly been deployed in a way that requires no port of it."""
     owed: int = 0
     """How many instances must work again, after an old one has exited."""
+    count_before_drain: int | None = None
+    """The user's own number of instances, while the definition has a drain's. A rollback may restore either."""
 
     @property
     def may_ignore_port(self) -> bool:
@@ -128,8 +130,9 @@ class Referee:
             # A plain deployment does not wait until the old instances have been probed.
             app.is_forgotten |= app.is_unprotected and self._agents.now < self._relearned_at.get(id, 0)
 
-    def note_scaling(self, definition: App) -> None:
+    def note_scaling(self, definition: App, *, is_move: bool = False) -> None:
         app = self.apps[definition.id]
+        app.count_before_drain = app.definition.instances if is_move else None
         app.definition, app.settled_seconds, app.owed = definition, 0, 0
         if not definition.instances:
             app.must_roll_back = False
@@ -219,7 +222,7 @@ class Referee:
                 self.object_to(id, Invariant.ROLLBACK, f"{app.definition.cmd} is rolled back unasked")
             if all(map(self._is_sound, self._list_released_with(id))):
                 self.object_to(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
-            if definition.instances != app.definition.instances:
+            if definition.instances not in (app.definition.instances, app.count_before_drain):
                 self.object_to(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
             if not app.is_restarted:
                 self._check_target(definition)
@@ -287,6 +290,8 @@ class Referee:
         app = Expectation(
             definition, request, is_forgotten=before.is_forgotten, worked=before.worked, proven=before.proven
         )
+        if request and not before.settled_seconds:
+            app.count_before_drain = before.count_before_drain
         self.apps[definition.id] = app
         return app
 

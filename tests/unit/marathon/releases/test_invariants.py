@@ -21,6 +21,7 @@ from tests.unit.marathon.releases.steps import (
     Apply,
     BreakStarts,
     Cancel,
+    Drain,
     Elect,
     Exit,
     Falter,
@@ -90,6 +91,13 @@ NAMED = {
     ),
     "the only instance is killed soon after it has opened its port": Scenario(
         (Kill(), Apply(HANGS)), Shape(instances=1, first=SLOW, timings=Timings(start=8))
+    ),
+    "a kept release that hangs is restarted and overridden": Scenario(
+        (Apply(HANGS), Wait(20), Cancel(keep=True), Restart(), Apply(CRASHES, force=True)),
+        Shape(instances=1, has_health_check=True, has_volume=True),
+    ),
+    "a release fails during a drain that continues a stopped deployment": Scenario(
+        (Apply(SLOW, sender=PLAIN), Cancel(keep=True), Drain("a2"), Wait(10), Apply(CRASHES, force=True))
     ),
     "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
     "new instances fail health checks during their trial": Scenario(
