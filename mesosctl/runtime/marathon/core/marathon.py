@@ -63,7 +63,7 @@ from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks, is_reco
 from mesosctl.runtime.marathon.core.reservation_fit import existing_sizes
 from mesosctl.runtime.marathon.core.residents import ResidentInstances
 from mesosctl.runtime.marathon.core.rollbacks import Rollbacks
-from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
+from mesosctl.runtime.marathon.core.route_switch import LINGER_SECONDS, RouteSwitch
 from mesosctl.runtime.marathon.core.routes import RouteTable, UpstreamState
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.serving import Serving
@@ -866,7 +866,8 @@ class Marathon:
         if awaits_probes:
             desired = _replace(desired, keeps_running=True)
         has_mixed_routes = bool(self.release_records.get(app_id).routed)
-        if has_mixed_routes and self.has_ingress:
+        # A new leader learns of an ingress only when that has found it.
+        if has_mixed_routes and (self.has_ingress or self.seconds_led < LINGER_SECONDS):
             desired = self._switch.protect_old_instances(desired, instances)
 
         result = reconcile(desired, instances, self._health_view)

@@ -15,7 +15,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.availability import Assessor
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, compute_upgrade_limits
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
@@ -45,8 +45,8 @@ class RouteSwitch:
     """The routed version of each app that does not have the routes of its newest definition yet."""
     _routings: dict[str, dict[tuple[str, str], Routing | None]] = field(default_factory=dict)
     """A cache of `find_own_routing`, by app id and the two configurations."""
-    lingering: set[str] = field(default_factory=set)
-    """The apps whose routes have switched within the last `LINGER_SECONDS`."""
+    lingering: dict[str, Timer] = field(default_factory=dict)
+    """The apps whose routes may have switched within the last `LINGER_SECONDS`."""
     _inherited: dict[tuple[str, str], App] = field(default_factory=dict)
     """The later version whose routes Marathon 0.10.0 gave to old instances, by app id and their configuration."""
 
@@ -57,6 +57,7 @@ class RouteSwitch:
         that have broken or exposed the old instances are still undone.
         """
         if self.records.get(app.id).routed:
+            self._begin_lingering(app.id)  # the previous leader may have switched just before its end
             return
         for configuration, old in {config_version(one.app): one.app for one in instances}.items():
             if not (isinstance(old, App) and find_own_routing(old, app)):
@@ -105,9 +106,8 @@ class RouteSwitch:
         previous = versions.get(self.records.get(app.id).routed) or self.held.get(app.id) or versions[min(versions)]
         present = self._find_routing(previous, app)
         chosen = None if present and self._has_enough(app, groups, present) else self._choose_fallback(groups, present)
-        if chosen != present and app.id not in self.lingering:
-            self.lingering.add(app.id)
-            self.clock.after(LINGER_SECONDS, partial(self._end_lingering, app.id))
+        if chosen != present:
+            self._begin_lingering(app.id)
         return max((self._get_route_source(instance.app) for instance in groups[chosen]), key=config_version)
 
     def _has_enough(self, app: App, groups: _Groups, present: Routing) -> bool:
@@ -150,8 +150,13 @@ class RouteSwitch:
             cache[key] = find_own_routing(version, app)
         return cache[key]
 
+    def _begin_lingering(self, app_id: str) -> None:
+        if timer := self.lingering.get(app_id):
+            timer.cancel()
+        self.lingering[app_id] = self.clock.after(LINGER_SECONDS, partial(self._end_lingering, app_id))
+
     def _end_lingering(self, app_id: str) -> None:
-        self.lingering.remove(app_id)
+        del self.lingering[app_id]
         self.reconcile(app_id)
 
 

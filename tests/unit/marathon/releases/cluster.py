@@ -206,7 +206,8 @@ class Cluster:
         self._elect(steps.Elect())
         self._referee.apps = expectations
         # To restore a backup is to ask for the end of all tasks that it does not have.
-        self._referee.requested_kills |= self._agents.tasks.keys() - known_tasks
+        self._referee.unknown_tasks = self._agents.tasks.keys() - known_tasks
+        self._referee.requested_kills |= self._referee.unknown_tasks
 
     def _lose_clients(self) -> None:
         self._commands.clear()

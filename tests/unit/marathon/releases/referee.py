@@ -93,6 +93,8 @@ class Referee:
         self._agents = agents
         self.apps: dict[str, Expectation] = {}
         self.requested_kills: set[str] = set()
+        self.unknown_tasks: set[str] = set()
+        """The tasks that a restored backup lacks. Marathon cannot know how long they may take to stop."""
         self.is_judging = True
         self._too_short_lived: set[tuple[str, str]] = set()
         """The apps and versions that crash sooner than their latest release allows."""
@@ -220,7 +222,7 @@ class Referee:
             app, definition = self.apps[id], definitions[id]
             if not (app.request and app.request.sender is Sender.WAITING) or app.is_stopped:
                 self.object_to(id, Invariant.ROLLBACK, f"{app.definition.cmd} is rolled back unasked")
-            if all(map(self._is_sound, self._list_released_with(id))):
+            if all(self._is_sound(one) and not self._lacks_volume(one) for one in self._list_released_with(id)):
                 self.object_to(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
             if definition.instances not in (app.definition.instances, app.count_before_drain):
                 self.object_to(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
@@ -313,6 +315,9 @@ class Referee:
 
     def _is_sound(self, id: str) -> bool:
         return self.is_sound_version(id, self.apps[id].definition.cmd)
+
+    def _lacks_volume(self, id: str) -> bool:
+        return any(task.reserved and task.id in self.unknown_tasks for task in self._agents.list_tasks(id))
 
     def _is_settled(self, id: str) -> bool:
         app, tasks = self.apps[id], self._agents.list_tasks(id)

@@ -28,6 +28,7 @@ from tests.unit.marathon.releases.steps import (
     Kill,
     LoseClients,
     Restart,
+    Restore,
     RollBack,
     Scale,
     Scenario,
@@ -98,6 +99,12 @@ NAMED = {
     ),
     "a release fails during a drain that continues a stopped deployment": Scenario(
         (Apply(SLOW, sender=PLAIN), Cancel(keep=True), Drain("a2"), Wait(10), Apply(CRASHES, force=True))
+    ),
+    "a leader is elected just after the routes have switched": Scenario(
+        (Apply(CRASHES, sender=PLAIN, routes=Routes()), Wait(3), Elect()), routes=Routes(index=2)
+    ),
+    "a task that the backup lacks is slow to give up its volume": Scenario(
+        (Apply(SLOW), Wait(10), Restore(), Restart()), Shape(has_volume=True, timings=Timings(stop=100))
     ),
     "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
     "new instances fail health checks during their trial": Scenario(
