@@ -168,7 +168,9 @@ class Cluster:
                 self._referee.check_success(id)
 
             release = self._leader.find_release(id)
-            if release and release.state == "rolled-back" and (id, release.deployment) not in self._successes:
+            # A cancelled drain only takes back its scaling, and says nothing about the instances that were there.
+            is_rolled_back = release and release.state == "rolled-back" and not release.is_move
+            if is_rolled_back and (id, release.deployment) not in self._successes:
                 self._successes.add((id, release.deployment))
                 self._referee.check_success(id)
 
@@ -181,6 +183,8 @@ class Cluster:
         self._referee.check_kill(task)
 
     def _elect(self, step: steps.Elect) -> None:
+        if self._scenario.routes:
+            self._traffic.follow(self._marathon)
         self._traffic.note_election()
         for _ in range(step.after):
             self._agents.advance()
@@ -205,6 +209,8 @@ class Cluster:
         self._store = store
         self._elect(steps.Elect())
         self._referee.apps = expectations
+        for task in self._agents.tasks.values():
+            task.has_passed_check = False  # the backup may not know that
         # To restore a backup is to ask for the end of all tasks that it does not have.
         self._referee.unknown_tasks = self._agents.tasks.keys() - known_tasks
         self._referee.requested_kills |= self._referee.unknown_tasks

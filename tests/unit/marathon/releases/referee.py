@@ -66,7 +66,7 @@ class Expectation:
     is_unprotected: bool = False
     """Whether a plain request has said that the definition's tasks count as working as soon as they run."""
     is_forgotten: bool = False
-    """Whether Marathon 0.8.0 has left neither a record nor a working instance from which to learn the app's port."""
+    """Whether Marathon has neither a record nor a working instance from which to learn the app's port."""
     worked: set[str] = field(default_factory=set)
     """The last version that has certainly worked, and those of which some instance has listened since then."""
     settled_seconds: int = 0
@@ -205,8 +205,9 @@ class Referee:
         app = self.apps[definition.id]
         if definition.cmd != app.definition.cmd and not app.is_unprotected:
             self._check_target(definition)
-        was_unprotected = app.is_unprotected
-        self._begin_version(definition, None).is_unprotected = was_unprotected and is_plain
+        # Undoing a scaling begins no release, so a plain deployment goes on as such.
+        stays_plain = is_plain or definition.cmd == app.definition.cmd
+        self._begin_version(definition, None).is_unprotected = app.is_unprotected and stays_plain
 
     def check_result(self, definition: App, version: str, instances: int) -> None:
         """Check that a cancellation has led to the definition that the app had at the timestamp `version`."""
@@ -269,6 +270,9 @@ class Referee:
         if not app.definition.healthChecks and get_program(app.definition.cmd) is not Program.CRASHES:
             app.worked.add(app.definition.cmd)
             app.is_accepted = True
+            # A version that is taken while it still starts has not shown which ports it uses.
+            has_listened = any(task.listens for task in self._agents.list_tasks(id))
+            app.is_forgotten |= get_program(app.definition.cmd).ever_listens and not has_listened
 
     def _compute_minimum(self, definition: App) -> int:
         minimum = math.ceil(definition.instances * definition.upgradeStrategy.minimumHealthCapacity)

@@ -42,6 +42,8 @@ class Traffic:
             if (app.is_unprotected and not app.definition.healthChecks) or app.may_ignore_port:
                 self._steady -= {task.id for task in tasks}
             answering = {task.version for task in tasks if task.listens and self._is_reached(task, reached)}
+            # The two probes of a restarted task take a second each here. Until then, its version may still work.
+            answering |= {task.version for task in tasks if task.runs and task.age < 2} & app.worked
             for task in tasks:
                 substitutes = answering & app.worked if task.version in app.worked else answering
                 if task.id in self._steady and not substitutes:
