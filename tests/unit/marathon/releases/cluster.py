@@ -186,6 +186,7 @@ class Cluster:
         if self._scenario.routes:
             self._traffic.follow(self._marathon)
         self._traffic.note_election()
+        self._referee.note_election()
         for _ in range(step.after):
             self._agents.advance()
         self._leader = (EarlierLeader if step.is_earlier else Leader)(self._store, self._agents, self._check_kill)
@@ -209,8 +210,6 @@ class Cluster:
         self._store = store
         self._elect(steps.Elect())
         self._referee.apps = expectations
-        for task in self._agents.tasks.values():
-            task.has_passed_check = False  # the backup may not know that
         # To restore a backup is to ask for the end of all tasks that it does not have.
         self._referee.unknown_tasks = self._agents.tasks.keys() - known_tasks
         self._referee.requested_kills |= self._referee.unknown_tasks
