@@ -156,6 +156,7 @@ class Agents:
         self.tasks: dict[str, Task] = {}
         self.deactivated: str | None = None
         self._ended: dict[str, Task] = {}
+        self._rejections: list[TaskStatus] = []
         self._reserved: dict[str, dict[str, tuple[Resource, ...]]] = {host: {} for host in HOSTS}
 
     def list_tasks(self, app: str) -> list[Task]:
@@ -170,7 +171,7 @@ class Agents:
     def advance(self) -> list[TaskStatus]:
         """Let one second pass, and return the status updates that result."""
         self.now += 1
-        statuses = []
+        statuses, self._rejections = self._rejections, []
         for task in list(self.tasks.values()):
             before = task.state
             task.age += task.runs
@@ -242,6 +243,7 @@ class Agents:
         routes = self.routes.get((app, version), Routes())
         environment = {variable.name: variable.value for variable in info.command.environment.variables}
         port = int(environment.get(f"PORT{routes.index}", 0))
-        self.tasks.setdefault(
-            id, Task(id, app, version, program, host, reserved, timings, program.exits_after, routes, port)
-        )
+        if id in self.tasks:  # after a restore, Marathon may choose the id of a task that the backup lacks
+            self._rejections.append(TaskStatus(task_id=TaskID(id), state=TaskState.TASK_ERROR))
+        else:
+            self.tasks[id] = Task(id, app, version, program, host, reserved, timings, program.exits_after, routes, port)

@@ -184,8 +184,7 @@ class Cluster:
 
     def _elect(self, step: steps.Elect) -> None:
         if self._scenario.routes:
-            self._traffic.follow(self._marathon)
-        self._traffic.note_election()
+            self._traffic.note_election(self._marathon)
         self._referee.note_election()
         for _ in range(step.after):
             self._agents.advance()

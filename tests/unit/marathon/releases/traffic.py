@@ -24,7 +24,7 @@ class Traffic:
     def follow(self, marathon: Marathon) -> None:
         """Fetch the routes as an ingress does."""
         marathon.note_ingress()
-        in_use = {upstream.task for _, upstreams in self._backends for upstream in upstreams}
+        in_use = self._list_in_use()
         table = marathon.routes
         live = (table.make_live_route(app, one).route for app in table.served.values() for one in app.exposure.routes)
         self._backends = [(route, select_upstreams(route.upstreams, in_use)) for route in live]
@@ -49,9 +49,14 @@ class Traffic:
                 if task.id in self._steady and not substitutes:
                     self._referee.object_to(id, Invariant.REQUESTS, f"{task.host_name} fails beside {task.version}")
 
-    def note_election(self) -> None:
-        """Excuse the tasks that are not in use, because a new leader must probe them before they get requests."""
-        self._steady &= {upstream.task for _, upstreams in self._backends for upstream in upstreams}
+    def note_election(self, previous_leader: Marathon) -> None:
+        """Excuse the tasks that are not in use, because a new leader must probe them before they get requests.
+
+        The previous leader's last decision may or may not have been stored, so only tasks that it leaves alone count.
+        """
+        self._steady &= self._list_in_use()
+        self.follow(previous_leader)
+        self._steady &= self._list_in_use()
 
     def note_earlier_routing(self) -> None:
         """Allow the present instances to keep the newest names and restrictions, as Marathon up to 0.10.0 set them."""
@@ -62,6 +67,9 @@ class Traffic:
 
     def forget_tasks(self) -> None:
         self._steady.clear()
+
+    def _list_in_use(self) -> set[str]:
+        return {upstream.task for _, upstreams in self._backends for upstream in upstreams}
 
     def _is_reached(self, task: Task, reached: dict[str, list[Task]]) -> bool:
         """Return whether the task gets requests by its own host name, or by one that it has inherited."""
