@@ -352,6 +352,8 @@ class Cluster:
                     # As the upgrade notes say, 0.8.0 keeps no trace of the move, so its instances pass for standbys.
                     leaving = (task for task in self._agents.list_tasks(id) if task.host == self._agents.deactivated)
                     self._referee.requested_kills.update(task.id for task in leaving)
+            elif keep and app.request and app.request.id == deployment:
+                app.must_roll_back = False  # the release stops too, although a scaling has taken over its deployment
             elif (
                 id in affected
                 and deployment in self._before_scaling

@@ -197,8 +197,9 @@ class Referee:
         others = [other for other in self._agents.list_tasks(task.app) if other is not task]
         trusts_processes = app.is_unprotected and not definition.healthChecks
         left = sum(other.runs if trusts_processes else self._works(other) for other in others)
-        # A stop forces a choice at once, and nobody can know which of two versions would have passed its trial.
-        if app.is_stopped and task.age - task.starts_after < self._trial_seconds[task.app, task.version]:
+        # A stop forces a choice at once, and nobody can know which version would pass its trial, or its next check.
+        is_on_trial = task.age - task.starts_after < self._trial_seconds[task.app, task.version]
+        if app.is_stopped and (is_on_trial or (task.has_faltered and not task.has_passed_check)):
             left = max(left, sum(self._is_up(other) for other in others))
         # If two versions were both abandoned during their trials, Marathon cannot know which one would crash later.
         if (task.app, task.version) not in self._tried and task.version != definition.cmd:
