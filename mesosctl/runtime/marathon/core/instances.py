@@ -85,10 +85,10 @@ class Instances:
     def list_by_app(self, app_id: str) -> list[Instance]:
         return list(self._by_app.get(app_id, {}).values())
 
-    def has_outdated(self, app: RunSpec) -> bool:
+    def has_outdated(self, app: RunSpec, *, except_for: Goal | None = None) -> bool:
         """Return whether any instance of the app has another configuration than the definition `app`."""
         configuration = config_version(app)
-        replaceable = (instance for instance in self.list_by_app(app.id) if not instance.awaits_restore)
+        replaceable = (one for one in self.list_by_app(app.id) if not (one.awaits_restore or one.goal is except_for))
         return any(config_version(instance.app) != configuration for instance in replaceable)
 
     def find_by_task(self, task_id: str) -> Instance | None:

@@ -18,6 +18,7 @@ from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.port_checks import list_http_routes, map_ports
 from mesosctl.runtime.marathon.core.structs import (
     Deployment,
+    Goal,
     KnownVersion,
     Move,
     Release,
@@ -251,8 +252,9 @@ class ReleaseRecords:
         if policy is None:
             return record.release
 
-        is_replacing = earlier is not None and not earlier.added_since
-        if is_replacing or self._instances.has_outdated(new) or (asks_for_outcome and not old.instances):
+        has_old_instances = self._instances.has_outdated(new, except_for=Goal.DECOMMISSIONED)
+        is_replacing = has_old_instances or (earlier is not None and not earlier.added_since)
+        if is_replacing or (asks_for_outcome and not old.instances):
             release = self._begin_release(record, deployment, policy, old, new)
             return release if asks_for_outcome or policy.is_move else replace(release, target_instances=new.instances)
         if asks_for_outcome or policy.is_move:

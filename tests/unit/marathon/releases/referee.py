@@ -136,7 +136,8 @@ class Referee:
 
     def note_scaling(self, definition: App, *, is_move: bool = False) -> None:
         app = self.apps[definition.id]
-        app.count_before_drain = app.definition.instances if is_move else None
+        if definition.version != app.definition.version:
+            app.count_before_drain = app.definition.instances if is_move else None
         app.definition, app.settled_seconds, app.owed = definition, 0, 0
         if not definition.instances:
             app.must_roll_back = False
@@ -305,7 +306,7 @@ class Referee:
         app = Expectation(
             definition, request, is_forgotten=before.is_forgotten, worked=before.worked, proven=before.proven
         )
-        if request and not before.settled_seconds:
+        if request and before.settled_seconds < PROOF_SECONDS:
             app.count_before_drain = before.count_before_drain
         self.apps[definition.id] = app
         return app

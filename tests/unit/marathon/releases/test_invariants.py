@@ -106,6 +106,10 @@ NAMED = {
     "a task that the backup lacks is slow to give up its volume": Scenario(
         (Apply(SLOW), Wait(10), Restore(), Restart()), Shape(has_volume=True, timings=Timings(stop=100))
     ),
+    "a drain is cancelled while the old instances of a kept release stop": Scenario(
+        (Apply(SLOW, SLOW), Wait(10), Cancel(keep=True), Drain("a3"), Wait(3), Cancel()),
+        Shape(first=SLOW, minimum_capacity=0.0, timings=Timings(stop=97)),
+    ),
     "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
     "new instances fail health checks during their trial": Scenario(
         (Apply(WORKS, stable=30), Wait(10), Falter()),
