@@ -154,6 +154,7 @@ class Agent:
         Frameworks that are being shut down are left out. Each call counts as a new attempt to register.
         """
         self._registration_attempts += 1
+        self.release_claims()  # recovery has also counted the executors that it has since found dead
         running = [
             (framework, executor) for framework, executor in self.registry.executors() if not framework.terminating
         ]

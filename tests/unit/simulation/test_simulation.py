@@ -53,6 +53,12 @@ def test_clusters(first: int) -> None:
     _run_all(range(first, first + limit_cases(_BATCH)))
 
 
+def test_a_restarted_agent_claims_nothing_for_a_dead_executor() -> None:
+    """In this run, a full agent recovers an executor that has exited, but whose updates are not acknowledged."""
+    world = run(898291052, traced=True)
+    assert any("ExecutorExited" in line for line in world.trace)
+
+
 def test_further_clusters() -> None:
     first = random.SystemRandom().randrange(10**9) if CHANCE else _SEEDS
     print(f"Seeds from {first}")
