@@ -957,7 +957,8 @@ class Marathon:
         """
         desired = self._deployments.desired_state(instance.app_id)
         if desired:
-            is_restarted = desired.replace and instance.task is None and self._health_view.is_restartable(instance)
+            may_stay = (desired.replace or desired.keep) and instance.task is None
+            is_restarted = may_stay and self._health_view.is_restartable(instance)
             return instance.app if is_restarted else desired.app
         return self._specs.get(instance.app_id, instance.app)
 

@@ -406,6 +406,8 @@ class Cluster:
             if self._marathon.apps[id].version != version:
                 return
             if self._count_available_elsewhere(id, host) >= count:
+                if self._referee.apps[id].seems_to_have_standby:  # so the added instances need not listen
+                    self._referee.requested_kills.update(task.id for task in leaving)
                 self._kill(id, leaving, scale=True)
                 return
         self._scale(id, count, force=True)

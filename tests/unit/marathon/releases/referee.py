@@ -67,6 +67,8 @@ class Expectation:
     """Whether a plain request has said that the definition's tasks count as working as soon as they run."""
     is_forgotten: bool = False
     """Whether Marathon has neither a record nor a working instance from which to learn the app's port."""
+    seems_to_have_standby: bool = False
+    """Whether Marathon 0.8.0 has left no record, but a task that is being killed and has closed its port."""
     worked: set[str] = field(default_factory=set)
     """The last version that has certainly worked, and those of which some instance has listened since then."""
     settled_seconds: int = 0
@@ -169,6 +171,7 @@ class Referee:
             witnesses = [task for task in tasks if task.version != app.definition.cmd]
             witnesses = witnesses or [task for task in tasks if task.id in seen_running]
             app.is_forgotten |= not any(task.listens and task.program.is_sound for task in witnesses)
+            app.seems_to_have_standby = any(task.is_killed for task in witnesses)
 
     def observe_tasks(self) -> None:
         """Note which versions work. Call this once a second."""

@@ -110,6 +110,10 @@ NAMED = {
         (Apply(SLOW, SLOW), Wait(10), Cancel(keep=True), Drain("a3"), Wait(3), Cancel()),
         Shape(first=SLOW, minimum_capacity=0.0, timings=Timings(stop=97)),
     ),
+    "an old instance exits while its second release waits for a dependency": Scenario(
+        (Wait(45), Apply(worker=HANGS), Apply(CRASHES, WORKS, sender=NO_WAIT, force=True), Exit("/worker")),
+        worker=DEPENDENT,
+    ),
     "old instances fail two health checks": Scenario((Apply(SLOW), Wait(5), Falter()), CHECKED),
     "new instances fail health checks during their trial": Scenario(
         (Apply(WORKS, stable=30), Wait(10), Falter()),
