@@ -154,7 +154,8 @@ class Agent:
         Frameworks that are being shut down are left out. Each call counts as a new attempt to register.
         """
         self._registration_attempts += 1
-        self.release_claims()  # recovery has also counted the executors that it has since found dead
+        # The claim from recovery may include executors that have turned out to be dead.
+        self.release_claims()
         running = [
             (framework, executor) for framework, executor in self.registry.executors() if not framework.terminating
         ]

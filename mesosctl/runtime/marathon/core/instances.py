@@ -86,7 +86,10 @@ class Instances:
         return list(self._by_app.get(app_id, {}).values())
 
     def has_outdated(self, app: RunSpec, *, except_for: Goal | None = None) -> bool:
-        """Return whether any instance of the app has another configuration than the definition `app`."""
+        """Return whether any instance of the app has another configuration than the definition `app`.
+
+        Instances with the goal `except_for` are ignored.
+        """
         configuration = config_version(app)
         replaceable = (one for one in self.list_by_app(app.id) if not (one.awaits_restore or one.goal is except_for))
         return any(config_version(instance.app) != configuration for instance in replaceable)

@@ -866,7 +866,7 @@ class Marathon:
         if awaits_probes:
             desired = _replace(desired, keeps_running=True)
         has_mixed_routes = bool(self.release_records.get(app_id).routed)
-        # A new leader learns of an ingress only when that has found it.
+        # A new leader assumes that there is an ingress, which may not have asked it for the routes yet.
         if has_mixed_routes and (self.has_ingress or self.seconds_led < LINGER_SECONDS):
             desired = self._switch.protect_old_instances(desired, instances)
 

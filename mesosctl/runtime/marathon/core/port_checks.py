@@ -238,7 +238,7 @@ class PortChecks:
         return PortState.PENDING
 
     def compute_seconds_until_next_probe(self, app_id: str) -> float:
-        """Return how soon the result of one of the app's single probes expires, so that a query sends another."""
+        """Return the seconds until one of the app's ports that is not open may be probed again."""
         now, tests = self._clock.monotonic(), self._tests.get(app_id, {}).values()
         left = (test.asked_at + SINGLE_PROBE_SECONDS - now for test in tests if test.state is not PortState.OPEN)
         return min((seconds for seconds in left if seconds > 0), default=SINGLE_PROBE_SECONDS)

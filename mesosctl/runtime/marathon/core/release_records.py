@@ -228,7 +228,7 @@ class ReleaseRecords:
 
         returns_to_old = is_same_definition(self.get_definition(old.id, release.target), old)
         if not is_same_definition(old, new):
-            # An overridden restart hands on the restarted version as its target, which may never have worked.
+            # After overriding a restart, the target is the restarted version, which may never have worked.
             prefers_good = returns_to_old and release.target_instances and record.last_good
             return replace(release, target=record.last_good) if prefers_good else release
 

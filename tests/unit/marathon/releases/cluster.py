@@ -168,7 +168,7 @@ class Cluster:
                 self._referee.check_success(id)
 
             release = self._leader.find_release(id)
-            # A cancelled drain only takes back its scaling, and says nothing about the instances that were there.
+            # Cancelling a drain only restores the number of instances. Marathon does not check that they work.
             is_rolled_back = release and release.state == "rolled-back" and not release.is_move
             if is_rolled_back and (id, release.deployment) not in self._successes:
                 self._successes.add((id, release.deployment))
@@ -406,7 +406,8 @@ class Cluster:
             if self._marathon.apps[id].version != version:
                 return
             if self._count_available_elsewhere(id, host) >= count:
-                if self._referee.apps[id].seems_to_have_standby:  # so the added instances need not listen
+                if self._referee.apps[id].seems_to_have_standby:
+                    # Marathon then does not wait for the added instances to listen, so this kill is not judged.
                     self._referee.requested_kills.update(task.id for task in leaving)
                 self._kill(id, leaving, scale=True)
                 return

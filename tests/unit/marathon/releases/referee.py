@@ -80,7 +80,7 @@ class Expectation:
     owed: int = 0
     """How many instances must work again, after an old one has exited."""
     count_before_drain: int | None = None
-    """The user's own number of instances, while the definition has a drain's. A rollback may restore either."""
+    """The number of instances before a drain raised it. A rollback may restore this or the raised number."""
 
     @property
     def may_ignore_port(self) -> bool:
@@ -218,7 +218,7 @@ class Referee:
         app = self.apps[definition.id]
         if definition.cmd != app.definition.cmd and not app.is_unprotected:
             self._check_target(definition)
-        # Undoing a scaling begins no release, so a plain deployment goes on as such.
+        # Undoing a scaling begins no release, so a plain deployment still counts running tasks as working.
         stays_plain = is_plain or definition.cmd == app.definition.cmd
         self._begin_version(definition, None).is_unprotected = app.is_unprotected and stays_plain
 
@@ -283,7 +283,7 @@ class Referee:
         if not app.definition.healthChecks and get_program(app.definition.cmd) is not Program.CRASHES:
             app.worked.add(app.definition.cmd)
             app.is_accepted = True
-            # A version that is taken while it still starts has not shown which ports it uses.
+            # If the version is still starting, Marathon has not seen which ports it uses.
             has_listened = any(task.listens for task in self._agents.list_tasks(id))
             app.is_forgotten |= get_program(app.definition.cmd).ever_listens and not has_listened
 
