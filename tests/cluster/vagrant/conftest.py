@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 import pytest
+import yaml
 
 from tests.cluster.vagrant import libvirt
 from tests.cluster.vagrant_desk import NETWORK, Desk
@@ -78,13 +79,6 @@ def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     desk = Desk(
         folder, seconds=COMMAND_SECONDS, VAGRANT_DEFAULT_PROVIDER="libvirt", MESOSCTL_VAGRANT_RELEASE=release, **size
     )
-    desk.write_inventory(
-        masters=[f"{SERVER.name}={SERVER.address}"],
-        zookeepers=[SERVER.name],
-        agents=[f"{AGENT.name}={AGENT.address}" if AGENT in hosts else SERVER.name],
-        ingresses=[SERVER.name],
-        **({} if AGENT in hosts else {"monitors": [SERVER.name]}),
-    )
 
     box = libvirt.build_box(release)
     (desk.folder / "build").mkdir()
@@ -93,7 +87,15 @@ def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     print(f"The machines run with {'KVM' if has_kvm else 'emulation'}.")
     if not has_kvm:
         (desk.home / ".vagrant.d").mkdir()
-        (desk.home / ".vagrant.d/Vagrantfile").write_text(libvirt.read_emulation_settings())
+        (desk.home / ".vagrant.d/Vagrantfile").write_text(libvirt.read_emulation_settings("ruby"))
+    desk.write_inventory(
+        masters=[f"{SERVER.name}={SERVER.address}"],
+        zookeepers=[SERVER.name],
+        agents=[f"{AGENT.name}={AGENT.address}" if AGENT in hosts else SERVER.name],
+        ingresses=[SERVER.name],
+        **({} if AGENT in hosts else {"monitors": [SERVER.name]}),
+        **({} if has_kvm else yaml.safe_load(libvirt.read_emulation_settings("yaml"))),
+    )
 
     with libvirt.running(folder, has_kvm=has_kvm):
         earlier_volumes = libvirt.list_volumes()

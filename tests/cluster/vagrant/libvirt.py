@@ -52,10 +52,10 @@ def boots_with_kvm(box: Path, folder: Path) -> bool:
     return b"login:" in console.read_bytes()
 
 
-def read_emulation_settings() -> str:
-    """Return the Vagrantfile that the manual gives to users without KVM."""
+def read_emulation_settings(language: str) -> str:
+    """Return the Vagrantfile (`ruby`) or the inventory's lines (`yaml`) that the manual gives to users without KVM."""
     section = (ROOT / "vagrant/README.md").read_text().partition("## Use libvirt without KVM")[2]
-    return section.partition("```ruby\n")[2].partition("```")[0]
+    return section.partition(f"```{language}\n")[2].partition("```")[0]
 
 
 def virsh(*arguments: str) -> str:
