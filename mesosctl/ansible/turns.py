@@ -17,7 +17,7 @@ the play. `mesosctl_turns` queries those members itself.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from mesosctl import tasks
@@ -30,7 +30,6 @@ from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
 from mesosctl.resources.types import Service
 from mesosctl.tasks.quorum import Quorum, get_quorum
-from mesosctl.tasks.status import majority
 
 HostState = Mapping[str, Any]
 """The state of the service on one host, with these keys:
@@ -68,15 +67,13 @@ class ActionModule(internals.ConnectionlessAction):
             is_check_mode = internals.is_check_mode(self)
             service_hosts: Sequence[str] = ()
             other_states: Sequence[HostState] = ()
-            declared_quorum = 0
+            quorum = None
             if any(state["pending"] for state in states) and not is_check_mode:
                 playbook = Playbook(self, task_vars, arguments["inventory"])
                 service_hosts, other_states = _query_other_members(playbook, stage, states)
                 if stage.quorum_role:
-                    declared_quorum = get_quorum(playbook.gate.get_admission().cluster, stage.quorum_role).declared
-            turns = plan_turns(
-                states, stage.name, service_hosts, other_states, check=is_check_mode, declared_quorum=declared_quorum
-            )
+                    quorum = get_quorum(playbook.gate.get_admission().cluster, stage.quorum_role)
+            turns = plan_turns(states, stage.name, service_hosts, other_states, check=is_check_mode, quorum=quorum)
         return {**result, "changed": False, "turns": turns}
 
 
@@ -130,13 +127,13 @@ def plan_turns(
     other_states: Sequence[HostState] = (),
     *,
     check: bool = False,
-    declared_quorum: int = 0,
+    quorum: Quorum | None = None,
 ) -> list[Turn]:
     """Return the turns for the hosts in `states` that have changes to apply.
 
     `stage` is the name of a stage of `bootstrap`. `service_hosts` lists all members of the service. `other_states` has
     the states of the members outside the play. `check` is true in Ansible's check mode. Nothing is really restarted in
-    that mode, so all hosts get the same turn. For `declared_quorum`, see `Quorum.declared`.
+    that mode, so all hosts get the same turn. By default, the `quorum` is a majority.
 
     Raises RefusedError if a restart would do harm now.
     """
@@ -151,7 +148,7 @@ def plan_turns(
         # A host whose state is unknown counts as not serving.
         not_serving = dict.fromkeys(service_hosts, rolling.RollingMember(mode="", restarts=False))
         all_members = not_serving | _parse_members([*other_states, *states])
-        quorum = Quorum(len(all_members), declared_quorum) if stage_definition.quorum_role else None
+        quorum = replace(quorum or Quorum(0), voters=len(all_members)) if stage_definition.quorum_role else None
         return _plan_rolling_restart(pending_members, all_members, quorum)
 
     # The service has no leader, so its hosts can restart in batches. But refuse if any host reports an `obstacle`,
@@ -181,7 +178,7 @@ def _plan_rolling_restart(
 
     Raises RefusedError if a restart would break the quorum.
     """
-    quorum_size = majority(len(all_members)) if quorum else 0
+    quorum_size = quorum.minimum if quorum else 0
     harmless, one_by_one = rolling.plan_restart_order(all_members, quorum_size)
     first_hosts = [name for name in harmless if name in in_play]
 

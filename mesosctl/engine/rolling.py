@@ -4,7 +4,7 @@
 functions here, and then carries out their decisions. Each host that runs the service is a "member". A member is
 "serving" if its service is up and has a place in the group, for example as leader or follower.
 
-ZooKeeper and the Mesos masters need a quorum. If fewer than a majority of the members are serving, the service is
+ZooKeeper and the Mesos masters need a quorum. If too few members are serving, the service is
 already down, so all members start together. Otherwise the members that are not serving start first. The serving members
 then restart one at a time, with the leader last. A member restarts only if `tasks/quorum.py` allows it.
 
@@ -201,7 +201,9 @@ def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], qu
         return None
     return HostFailure(
         cause="quorum",
-        message=f"not restarted: only {serving} of the other {quorum.voters - 1} members are serving, and the restart "
+        message="not restarted: no other master is serving, so none could take over"
+        if quorum.leads_alone
+        else f"not restarted: only {serving} of the other {quorum.voters - 1} members are serving, and the restart "
         f"would cost the quorum of {quorum.size}",
         fix="bring the other members back first, then run this again. `mesosctl status` shows them, and "
         "`mesosctl start-cluster` starts stopped ones",

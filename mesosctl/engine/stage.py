@@ -166,7 +166,7 @@ class StageRun:
         """Restart the members of one service in turn. Once a restart fails, the remaining members stay unchanged."""
         members = self._fetch_service_states(hosts)
         members |= self._fetch_states_outside_run(role)
-        member_count = len(self.run.cluster.with_role(role))
+        quorum = get_quorum(self.run.cluster, role)
         if role in MAJORITY_ROLES and (failure := self._check_quorum_can_form(role, members)):
             for host in self._list_hosts():
                 self.run.fail(host, self.name, failure)
@@ -175,7 +175,7 @@ class StageRun:
         hosts_by_name = {host.name: host for host in hosts if self.run.is_alive(host.name)}
 
         # The members that are not serving or need no restart go first, all together.
-        together, one_by_one = rolling.plan_restart_order(members, majority(member_count) if needs_quorum else 0)
+        together, one_by_one = rolling.plan_restart_order(members, quorum.minimum if needs_quorum else 0)
         together = [name for name in together if name in hosts_by_name]
         self._apply_at_once([hosts_by_name[name] for name in together])
 
@@ -188,7 +188,7 @@ class StageRun:
         for name in one_by_one:
             failure = rolling.make_held_back_failure(failed_host) if failed_host else None
             if needs_quorum and not failure:
-                failure = rolling.check_quorum_for_restart(name, members, get_quorum(self.run.cluster, role))
+                failure = rolling.check_quorum_for_restart(name, members, quorum)
             if failure:
                 self.run.fail(hosts_by_name[name], self.name, failure)
                 continue

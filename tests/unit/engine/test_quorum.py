@@ -25,12 +25,22 @@ def test_how_many_voters_must_serve_before_a_restart(voters, declared, fewest):
         assert (check_quorum_for_restart("m0", members, Quorum(voters, declared)) is None) == (serving >= fewest)
 
 
+@pytest.mark.parametrize(("voters", "fewest"), [(1, 1), (2, 2), (3, 2), (5, 2)])
+def test_a_bundled_master_needs_one_other_that_serves(voters, fewest):
+    for serving in range(1, voters + 1):
+        members = {f"m{number}": RollingMember("follower", restarts=True) for number in range(serving)}
+        failure = check_quorum_for_restart("m0", members, Quorum(voters, leads_alone=True))
+        assert (failure is None) == (serving >= fewest)
+
+
 @pytest.mark.parametrize("kind", MesosKind)
 def test_the_declared_quorum_counts_only_for_a_replicated_log(cli, monkeypatch, kind):
     cluster = load_inventory(Path("inventory.yaml"))
     cluster = replace(cluster, mesos=replace(cluster.mesos, quorum=3))
     monkeypatch.setattr(type(cluster), "mesos_kind", kind)
-    assert get_quorum(cluster, Role.MASTER) == Quorum(3, 0 if kind is MesosKind.BUNDLED else 3)
+    assert get_quorum(cluster, Role.MASTER) == (
+        Quorum(3, leads_alone=True) if kind is MesosKind.BUNDLED else Quorum(3, 3)
+    )
     assert get_quorum(cluster, Role.ZOOKEEPER) == Quorum(3)
 
 

@@ -344,3 +344,15 @@ def test_a_stored_baseline_drops_removed_hosts_and_tolerates_damage_and_new_fiel
 )
 def test_a_diff_yields_the_names_of_the_changed_settings(lines, names):
     assert find_setting_names("\n".join(["--- file", "+++ file", "@@ -1 +1 @@", *lines])) == names
+
+
+def test_a_stopped_master_does_not_block_an_edit_but_the_last_one_is_spared(cluster):
+    cluster.stopped = {("m3", MASTER)}
+    cluster.set(*GOOD_MASTER_EDIT)
+    cluster.bootstrap()
+    assert cluster.restarts == [("m2", MASTER), ("m1", MASTER)]
+
+    cluster.stopped.add(("m2", MASTER))
+    cluster.set(*MISTAKES["master exits"])
+    assert "no other master is serving" in cluster.bootstrap(expect=1)
+    assert cluster.restarts == []
