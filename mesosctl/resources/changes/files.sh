@@ -71,6 +71,8 @@ restore_file() {
 		rm -f "$_at" "$2" || fail "$1" "cannot remove $2"
 		forget "$1" "created $2"
 		ascend "$1" "$2"
+		# A unit that another one refers to stays loaded, and monitoring would report it as down.
+		case $2 in /etc/systemd/system/*.service) ! is_loaded "${2##*/}" || systemctl daemon-reload ;; esac
 		;;
 	put*)
 		_out=$({ cp -p "$S/original/$3" "$t" && place "$t" "$_at" && durable "${_at%/*}/"; } 2>&1) || fail "$1" "cannot put the original back" "$_out"
@@ -88,6 +90,9 @@ restore_file() {
 	esac
 	say "$1" changed "$_why"
 }
+
+# is_loaded UNIT: whether systemd has a unit in its memory.
+is_loaded() { systemctl list-units --all --plain --no-legend "$1" 2>/dev/null | grep -q " loaded "; }
 
 # write_remainder PATH ORIGINAL: writes to $t all of the file that is the site's. A private file stays private, because
 # the site may have added a password.
