@@ -60,7 +60,7 @@ from mesosctl.model.report import (
 )
 from mesosctl.resources.program import PLAN, RESTARTS, Lock, Mode
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Resource, Service, ServiceRemoved
+from mesosctl.resources.types import Packages, Resource, Service, ServiceRemoved
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
@@ -561,7 +561,10 @@ class ApplyingRun(Run):
         results = self.stage_report(host, stage).results
 
         def on_started(index: int, wait: str) -> None:
-            activity = f"{resources[index].id}: {wait}" if wait else resources[index].id
+            item, facts = resources[index], self.facts.get(host.name)
+            # On a new host, one transaction installs the packages of several resources.
+            name = "installing packages" if isinstance(item, Packages) and facts and facts.is_new_host else item.id
+            activity = f"{name}: {wait}" if wait else name
             self._listener.resource_started(host.name, stage, activity)
 
         def on_finished(index: int, result: Result) -> None:

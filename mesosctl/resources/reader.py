@@ -18,7 +18,7 @@ Other lines tell more about a resource. `old`, `out` and `does` come before its 
 
 | line after NONCE        | meaning                                                                                   |
 | ----------------------- | ----------------------------------------------------------------------------------------- |
-| `INDEX begin [DETAIL]`  | Slow work has begun. DETAIL is for people: `waits for …` or `along with OTHER PACKAGES`.  |
+| `INDEX begin [DETAIL]`  | Slow work has begun. DETAIL is for people, such as `waits for …`.                         |
 | `INDEX old BASE64`      | The previous content of a file or block, for its diff. Never sent for a secret.           |
 | `INDEX out LINE`        | One line of a failed command's output. These lines are added to the MESSAGE.              |
 | `INDEX does ACTION…`    | The kind of change: `start`, `restart`, `enable`, `permissions` or `remove`.              |

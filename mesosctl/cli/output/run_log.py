@@ -95,8 +95,6 @@ class StageLog:
 
     def resource_started(self, host: str, stage: str, resource: str) -> None:
         self._end_step(host)
-        if host in self._tally.hosts and ": along with " in resource:
-            resource = "installing packages"  # the plan has listed them
         self._step_by_host[host] = resource
         if resource not in self._timers:
             seconds = SLOW_FIRST_STEP_SECONDS if host in self._tally.hosts else SLOW_STEP_SECONDS
