@@ -7,6 +7,8 @@ Secrets are never shown.
 from __future__ import annotations
 
 import dataclasses
+import hashlib
+import re
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import Any
@@ -16,16 +18,16 @@ from mesosctl.inventory.spec import COMPONENT_SECTIONS, INVENTORY
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Secret
 from mesosctl.model.ssh import SSH
+from mesosctl.settings.formats import FileContent
+from mesosctl.settings.hidden_values import HIDDEN, hide_secrets
+from mesosctl.settings.kinds import MapOf
 from mesosctl.settings.mask import Mask
 from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.references import LITERAL, may_contain_secret
+from mesosctl.settings.references import LITERAL
 from mesosctl.settings.section import Section
 from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 from mesosctl.tasks.marathon import gpus
-
-_HIDDEN = "***"
-_JSON_FLAGS = ("docker_config", "executor_environment_variables")
-"""The flags that are always hidden entirely, because their JSON values may have secrets anywhere inside."""
 
 
 class Origin(StrEnum):
@@ -70,29 +72,36 @@ def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, in
 
     `lines` has the line number of each key that the inventory sets, by the key's path, such as `("mesos", "quorum")`.
     """
-    marathon = dataclasses.replace(cluster.marathon, flags=gpus.complete_flags(cluster))
-    cluster = dataclasses.replace(cluster, marathon=marathon)
-    listing = _Listing(cluster, lines)
-    # The sections `monitoring` and `ingress` are not fields of the cluster, so `getattr` cannot find them.
-    component_settings = {role: cluster.settings(section.model) for role, section in COMPONENT_SECTIONS.items()}
-    settings: list[EffectiveSetting] = []
-    for name, key in INVENTORY.keys.items():
-        if name in component_settings:
-            settings += listing.list_settings_at((name,), component_settings[name], key.default, key.kind)  # type: ignore[index]
-        elif name != "hosts" and hasattr(cluster, name):
-            settings += listing.list_settings_at((name,), getattr(cluster, name), key.default, key.kind)
-    for host in cluster.hosts:
-        settings += listing.list_host_settings(host)
-    return settings
+    listing = Listing(cluster, lines)
+    return [
+        *listing.list_cluster_settings(),
+        *(item for host in cluster.hosts for item in listing.list_host_settings(host)),
+    ]
 
 
-class _Listing:
+def summarize_file(text: str) -> str:
+    """Return what stands for the content of a public file, such as a certificate."""
+    return f"({plural(len(text.splitlines()), 'line')}, sha256 {hashlib.sha256(text.encode()).hexdigest()[:12]})"
+
+
+class Listing:
     """Turns the values of one cluster into `EffectiveSetting`s."""
 
     def __init__(self, cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> None:
-        self._cluster = cluster
+        marathon = dataclasses.replace(cluster.marathon, flags=gpus.complete_flags(cluster))
+        self._cluster = dataclasses.replace(cluster, marathon=marathon)
         self._lines = lines
         self._mask = Mask(cluster)
+
+    def list_cluster_settings(self) -> Iterator[EffectiveSetting]:
+        """Yield the settings that are not those of single hosts."""
+        cluster = self._cluster
+        # The sections `monitoring` and `ingress` are not fields of the cluster, so `getattr` cannot find them.
+        sections = {str(role): cluster.settings(section.model) for role, section in COMPONENT_SECTIONS.items()}
+        for name, key in INVENTORY.keys.items():
+            if name in sections or (name != "hosts" and hasattr(cluster, name)):
+                value = sections[name] if name in sections else getattr(cluster, name)
+                yield from self.list_settings_at((name,), value, key.default, key.kind)
 
     def list_settings_at(
         self, path: KeyPath, value: Any, default: Any, kind: object = None
@@ -109,7 +118,11 @@ class _Listing:
                     yield from self.list_settings_at((*path, name), getattr(value, attribute), key.default, key.kind)
         elif isinstance(value, Mapping) and value:
             for name, item in value.items():
-                yield from self.list_settings_at((*path, name), item, None)
+                yield from self.list_settings_at(
+                    (*path, name), item, None, kind.value if isinstance(kind, MapOf) else None
+                )
+        elif isinstance(kind, FileContent) and value:
+            yield self._make_setting(path, summarize_file(value), line=self._lines.get(path))
         else:
             yield self._make_setting(path, value, is_built_in=value == default, line=self._lines.get(path))
 
@@ -140,13 +153,11 @@ class _Listing:
     def _make_setting(
         self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
     ) -> EffectiveSetting:
-        """Return the setting at `path` with its origin. The value of a flag that may hold a secret is hidden."""
+        """Return the setting at `path` with its origin. Whatever may be a secret is hidden."""
         # `cluster.origins` records which keys got the edition's default, and which defaults were left out.
         key, origins = ".".join(path), self._cluster.origins
-        parent_key = path[-2] if len(path) > 1 else None
-        is_flag = parent_key in ("flags", "settings")
-        is_secret = is_flag and (path[-1] in _JSON_FLAGS or may_contain_secret(path[-1], str(value)))
-        shown_value = _HIDDEN if is_secret else self._to_json(value)
+        free_name = re.search(r"(?:flags|settings|attributes)\.(.*)", key)
+        shown_value = hide_secrets(self._to_json(value), free_name[1] if free_name else "")
 
         left_out = [default for default in origins.left_out if default.key == key]
         if line:
@@ -167,7 +178,7 @@ class _Listing:
             return value
         if isinstance(value, Secret):
             # A secret that is written into the inventory itself has no reference such as `env:NAME` to show.
-            return _HIDDEN if value.reference == LITERAL else value.reference
+            return HIDDEN if value.reference == LITERAL else value.reference
         if isinstance(value, Mapping):
             return {name: self._to_json(item) for name, item in value.items()}
         if isinstance(value, tuple | list):

@@ -1,0 +1,35 @@
+"""Hides whatever may be a secret in the value of a setting, so that the value can be shown and stored."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from mesosctl.settings.references import may_contain_secret
+
+HIDDEN = "***"
+_SECRET_WORD = r"(?:passw(?:or)?d|passphrase|secret|token|auth|(?:api|access|license|private)[-_.]?key)"
+_SECRET_NAME = re.compile(rf"(?:{_SECRET_WORD}|docker_config|executor_environment_variables)$", re.IGNORECASE)
+"""Matches the names whose value is hidden even if it is a number or a path. The two flags hold arbitrary JSON."""
+_ASSIGNED_SECRET = re.compile(rf"({_SECRET_WORD}=)[^\s,]+", re.IGNORECASE)
+_URL = re.compile(r"(?<=://)\S+")
+_SECRET_IN_URL = re.compile(r"^.*(?=@)|(?<=[?#]).+|(?<=/)[\w=+%-]{20,}(?=[/?#]|$)")
+"""Matches a URL's credentials, its query, and a long segment of its path."""
+
+
+def hide_secrets(value: Any, name: str = "") -> Any:
+    """Return a JSON value with its possible secrets hidden, at any depth.
+
+    `name` is the value's name if users can choose it, as that of a flag. mesosctl's own keys declare their secrets.
+    """
+    if isinstance(value, dict):
+        return {key: hide_secrets(item, name and f"{name}.{key}") for key, item in value.items()}
+    if isinstance(value, list):
+        return [hide_secrets(item, name) for item in value]
+    if value is None or isinstance(value, bool) or value in ("true", "false"):
+        return value
+
+    text = _URL.sub(lambda url: _SECRET_IN_URL.sub(HIDDEN, url[0]), str(value))
+    if name and (_SECRET_NAME.search(name) or may_contain_secret(name, text)):
+        return HIDDEN
+    return _ASSIGNED_SECRET.sub(rf"\1{HIDDEN}", text) if isinstance(value, str) else value
