@@ -42,6 +42,7 @@ from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import display, summary
 from mesosctl.cli.output.failures import format_failures
+from mesosctl.cli.output.setting_changes import show_setting_changes
 from mesosctl.cli.proxy_questions import ProxyQuestions
 from mesosctl.cli.screen import Fields, echo, print_cluster_name
 from mesosctl.cli.view import Presenter, View
@@ -56,6 +57,7 @@ from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.proxy_credentials import ProxyCredentials
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.record import Record
 from mesosctl.model.report import HostFailure, Report, ReportListener
 from mesosctl.operations import runner
@@ -396,6 +398,9 @@ class Session(Events):
         self.warn(f"\n{headline}")
         for line in format_failures(failures, verbose=self.options.verbose):
             self.warn(f"  {line}")
+
+    def show_setting_changes(self, since: str, changes: Sequence[SettingChange]) -> None:
+        show_setting_changes(f"\nSettings changed since the run of {since}", changes)
 
     def offer(self, question: str) -> bool:
         return questions.offer(question)

@@ -18,6 +18,7 @@ import os
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -71,6 +72,7 @@ def record_end(cluster: Cluster, report: Report, mask: Callable[[str], str], err
             "seconds": round(report.seconds, 1),
             "changed": report.count(Status.CHANGED),
             "changes": _collect_changes(report),
+            "changed_settings": [asdict(change) for change in report.changed_settings],
             "failed_hosts": {name: host.failure.cause for name, host in report.hosts.items() if host.failure},
         },
     )

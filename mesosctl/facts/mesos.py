@@ -28,7 +28,7 @@ MESOS_FLAGS = (
     *("containerizers", "launcher", "runtime_dir", "cgroups_root", "cgroups_hierarchy", "recover"),
     *("authenticate_frameworks", "authenticate_http_frameworks", "authenticate_agents"),
     *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key", "volume_retention"),
-    *("logins", "recovery_timeout", "reserved_memory"),
+    *("logins", "recovery_timeout", "reserved_memory", "gc_disk_headroom"),
 )
 """The flags of masters and agents that the safety checks compare. The values of these flags contain no secrets."""
 MARATHON_ACCESS_FLAGS = (

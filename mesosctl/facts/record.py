@@ -9,6 +9,7 @@ import re
 from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.model.applied_settings import AppliedSettings, parse_applied_settings
 from mesosctl.model.record import Record, parse_record
 from mesosctl.model.vault import InstalledCertificates
 from mesosctl.support.frozen import frozen
@@ -20,6 +21,10 @@ class RecordFacts:
     """The host's copy of the cluster record. Only servers have one."""
     baseline: str = ""
     """A server's JSON of what worked before a change that has not passed its check yet."""
+    settings: AppliedSettings = field(default_factory=AppliedSettings)
+    """The settings of the last successful run on the host."""
+    metrics_days: int = 0
+    """How long the host's Prometheus keeps metrics, or 0."""
     passwords: str = field(default="", repr=False)
     """A master's copy of the cluster's generated secrets. The private keys are not part of it."""
     seeds: str = field(default="", repr=False)
@@ -45,6 +50,8 @@ def read(answer: PrintedValues) -> RecordFacts:
     return RecordFacts(
         copy=parse_record(answer.first("record")),
         baseline=answer.first("baseline"),
+        settings=parse_applied_settings(answer.first("settings")),
+        metrics_days=int(days) if (days := answer.first("metrics_days")).isdecimal() else 0,
         passwords=get_file_text("passwords").strip(),
         seeds=get_file_text("seeds"),
         held=InstalledCertificates(

@@ -1,6 +1,9 @@
 # What a host remembers of its cluster; read by record.py. It follows mesos.sh, which has found the configuration (_conf).
 [ ! -f "$S/record.json" ] || note record "$(cat "$S/record.json")"
 [ ! -f "$S/baseline.json" ] || note baseline "$(cat "$S/baseline.json")"
+[ ! -f "$S/settings.json" ] || note settings "$(cat "$S/settings.json")"
+_unit=/etc/systemd/system/mesos-prometheus.service
+[ ! -f $_unit ] || note metrics_days "$(sed -n 's/.*--storage.tsdb.retention.time=\([0-9]*\)d.*/\1/p' $_unit)"
 
 # note_file KEY FILE: the lines of a small file, each followed by `|`.
 note_file() {

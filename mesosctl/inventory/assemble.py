@@ -100,6 +100,7 @@ def assemble_cluster(
             hosts_from_lists=frozenset(() if has_role_lists else values_by_host.keys() - mapped.keys()),
             is_unnamed=not reader.has_value(("name",)),
             omits_selinux="selinux" not in values,
+            stated=frozenset(map(".".join, reader.get_key_lines())),
             takes_edition_from_hosts=takes_edition_from_hosts,
         ),
         own={type(settings): settings for settings in component_settings},

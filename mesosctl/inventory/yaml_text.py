@@ -30,6 +30,13 @@ def format_flow(value: Any) -> str:
     return _format_string(str(value))
 
 
+def format_value(value: Any) -> str:
+    """Return a setting's value for people, who need no quotes around a word."""
+    if isinstance(value, str) and re.fullmatch(r"\S+|\(.*\)", value):
+        return value
+    return "unset" if value is None else format_flow(value)
+
+
 def _format_string(text: str) -> str:
     """Return a string without quotes if every YAML parser would read it as a string, and otherwise in quotes."""
     word = re.fullmatch(r"[A-Za-z/~][A-Za-z0-9_./~@+=-]*(:[A-Za-z0-9_./~@+-]+)*", text)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from mesosctl.settings.cautions import Caution, is_raised, is_removed
 from mesosctl.settings.fields import setting
 from mesosctl.settings.flag_values import Duration, parse_duration_seconds
 from mesosctl.settings.kinds import BOOLEAN
@@ -24,8 +25,14 @@ class Backups:
         "How often you run `mesosctl backup`; this key schedules nothing. An overdue backup raises an alert, and a "
         "warning in `doctor`.",
         example="24hrs",
+        cautions=[Caution(is_raised, "A missing backup will raise its alert later, or never.")],
     )
-    require_volumes: bool = setting(True, BOOLEAN, "Count only backups that include all persistent volumes.")
+    require_volumes: bool = setting(
+        True,
+        BOOLEAN,
+        "Count only backups that include all persistent volumes.",
+        cautions=[Caution(is_removed, "A backup without the volumes will raise no alert.")],
+    )
 
     @property
     def overdue_seconds(self) -> int:

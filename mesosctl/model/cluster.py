@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -44,6 +45,7 @@ from mesosctl.model.users import Users
 from mesosctl.model.vault import METRICS, NAMES, Vault, agent_principal
 from mesosctl.model.zookeeper import Zookeeper
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_added, is_lowered, is_removed
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import DURATION
 from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, one_of
@@ -106,6 +108,7 @@ class DeclaredCluster:
         Either(MOVING, MOVING, BOOLEAN),
         "Passwords and TLS for all services, made by mesosctl; `mesosctl secure` turns them on in a running cluster. "
         "Until it has finished, it sets this key to `moving`: passwords and TLS are then accepted, but not required.",
+        cautions=[Caution(is_removed, "Anyone who reaches the cluster may be able to run commands as root.")],
     )
     """With `MOVING`, passwords and TLS are accepted, but not required yet."""
     hardening: Hardening = setting(
@@ -113,6 +116,7 @@ class DeclaredCluster:
         Section(Hardening),
         "Restrictions that could affect existing apps, scripts or dashboards; `mesosctl check` lists those "
         "that are off.",
+        cautions=[Caution(is_removed, "Tasks or other users will get access that is denied now.")],
     )
     ssh_keys: SshKeySettings = setting(
         SshKeySettings(), Section(SshKeySettings), "Which of its own SSH keys mesosctl installs on the hosts."
@@ -139,17 +143,33 @@ class DeclaredCluster:
         "The SELinux mode that mesosctl sets on the hosts. Without this key, a host on which SELinux is disabled "
         "stays that way.",
         common=True,
+        cautions=[
+            Caution(
+                lambda old, new: old == "enforcing" and new != "unmanaged",
+                "SELinux will no longer confine any program of the host.",
+            )
+        ],
     )
     firewall: FirewallMode = setting(
         FirewallMode.UNMANAGED,
         one_of(*FirewallMode),
         "`managed` opens the cluster's ports where firewalld or ufw is active, but never enables them. It also "
         "allows the rules for `task_ports.private`.",
+        cautions=[
+            Caution(
+                lambda old, new: new == "managed", "An active firewall will admit connections to the cluster's ports."
+            )
+        ],
     )
     task_ports: TaskPorts = setting(
         TaskPorts(), Section(TaskPorts), "Who may connect to the ports that the agents offer to tasks."
     )
-    hosts_file: bool = setting(True, BOOLEAN, "Write the names of all hosts into /etc/hosts.")
+    hosts_file: bool = setting(
+        True,
+        BOOLEAN,
+        "Write the names of all hosts into /etc/hosts.",
+        cautions=[Caution(is_removed, "The hosts may no longer resolve each other's names.")],
+    )
     packages: tuple[str, ...] = setting(
         (),
         ListOf(form.PACKAGE_NAME, example="nfs-common"),
@@ -168,6 +188,10 @@ class DeclaredCluster:
         ListOf(form.IP_ADDRESS, example="10.0.0.13"),
         "IP addresses of permanently lost hosts. The other hosts ignore them, so they cannot rejoin.",
         example="[10.0.0.13]",
+        cautions=[
+            Caution(is_removed, "A host at the removed address will be able to rejoin."),
+            Caution(is_added, "The hosts will no longer answer the added address."),
+        ],
     )
     browser_hosts: tuple[str, ...] = setting(
         (),
@@ -175,18 +199,21 @@ class DeclaredCluster:
         "Further host names under which browsers open the web UIs, such as that of a reverse proxy. Add the port "
         "unless it is 80 or 443.",
         example='[marathon.example.com, "tools.example.com:8443"]',
+        cautions=[Caution(is_removed, "Logins to the web UIs under the removed name will fail.")],
     )
     browser_certificate: Secret | None = setting(
         None,
         PemSecretKind(),
         "Your certificate for Marathon under the names of `browser_hosts`: PEM with the chain and its key.",
         example="file:cluster.pem",
+        cautions=[Caution(is_removed, "Browsers that do not trust the cluster's own CA will reject Marathon.")],
     )
     volume_retention: str | None = setting(
         None,
         DURATION,
         "How long agents keep a destroyed persistent volume in their trash, for `mesosctl volume restore`.",
         example="7days",
+        cautions=[Caution(partial(is_lowered, unset=0), "Destroyed volumes will be deleted sooner.")],
     )
     """With None, the data of a destroyed volume is deleted at once."""
     backups: Backups = setting(

@@ -7,6 +7,7 @@ from dataclasses import field
 from typing import Any
 
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_added, is_changed, is_lowered
 from mesosctl.settings.docker_daemon import DAEMON_SETTINGS
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, one_of
@@ -83,4 +84,22 @@ class DockerSettings:
         DAEMON_SETTINGS,
         "Settings for the agents' daemon.json, under Docker's own keys.",
         example="{data-root: /srv/docker}",
+        cautions=[
+            Caution(
+                lambda old, new: new is False,
+                "After the next reboot, containers on a bridge may not reach other hosts.",
+                entry="iptables",
+            ),
+            Caution(
+                lambda old, new: new is False, "Containers on a bridge may not reach other hosts.", entry="ip-masq"
+            ),
+            Caution(is_added, "Whoever reaches the added socket may be able to run commands as root.", entry="hosts"),
+            Caution(
+                is_added,
+                "Images from the added registry will be accepted without verified TLS.",
+                entry="insecure-registries",
+            ),
+            Caution(is_changed, "Docker will not find the images and volumes in the old directory.", entry="data-root"),
+            Caution(is_lowered, "Containers' older output will be deleted sooner.", entry="log-opts.max-*"),
+        ],
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_added, is_removed
 from mesosctl.settings.fields import setting
 from mesosctl.settings.kinds import BOOLEAN, ListOf
 from mesosctl.support.frozen import frozen
@@ -18,6 +19,12 @@ class Hardening:
         "The principals of `mesos.authentication.credentials` that are administrators. The others may only "
         "register and run tasks.",
         example="[alice]",
+        cautions=[
+            Caution(
+                lambda old, new: old is not None and (new is None or is_added(old, new)),
+                "More principals will be administrators.",
+            )
+        ],
     )
     """With None, every credential belongs to an administrator."""
     protect_zookeeper_root: bool = setting(
@@ -35,6 +42,7 @@ class Hardening:
         "The Unix account for commands and pods that set no `user`. mesosctl creates it on the agents. Without "
         "this key, they run as root.",
         example="mesos-task",
+        cautions=[Caution(is_removed, "New tasks without a `user` will run as root.")],
     )
     group_users: bool = setting(
         False,

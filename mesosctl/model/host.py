@@ -13,6 +13,7 @@ from mesosctl.model.mesos import CONTAINERIZERS
 from mesosctl.model.ssh import SSH, Ssh
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_changed, is_removed
 from mesosctl.settings.docker_daemon import DAEMON_SETTINGS
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import FlagValue
@@ -74,6 +75,7 @@ class Host:
             "The host's IP address, or a name or SSH alias, from which mesosctl finds the address. Default: the "
             "host's name.",
             key_default=None,
+            cautions=[Caution(is_changed, "Clients that connect to the old address may get no answer.")],
         )
     )
     roles: frozenset[Role] = field(
@@ -81,6 +83,13 @@ class Host:
             ListOf(ROLE, minimum=1, example="zookeeper, master, marathon"),
             "Which services run on the host.",
             example="[zookeeper, master, marathon]",
+            cautions=[
+                Caution(is_removed, "Clients that connect to this host will get no answer.", entry="ingress"),
+                Caution(is_removed, "Clients that know only this host will get no answer.", entry="ma*"),
+                Caution(is_removed, "Clients that know only this host will get no answer.", entry="zookeeper"),
+                Caution(is_removed, "This host will collect no metrics, and send no alerts.", entry="monitoring"),
+                Caution(is_removed, "The tasks and volumes of this host will be out of reach.", entry="agent"),
+            ],
         )
     )
     ssh: Ssh = setting(

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import field
+from functools import partial
 
 from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_added, is_changed, is_lowered, is_raised, is_removed
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, Text, one_of
@@ -23,7 +25,12 @@ CONTAINERIZERS = ListOf(one_of("docker", "mesos"), minimum=1, example="docker, m
 class MesosMaster:
     """The section `mesos.master`."""
 
-    port: int = setting(5050, form.PORT, "Port of the masters.")
+    port: int = setting(
+        5050,
+        form.PORT,
+        "Port of the masters.",
+        cautions=[Caution(is_changed, "Clients that connect to the old port will get no answer.")],
+    )
     work_dir: str = setting("/var/lib/mesos", form.DIRECTORY, "Directory of the replicated log.")
     flags: Mapping[str, str] = setting(
         EMPTY_MAPPING,
@@ -31,6 +38,10 @@ class MesosMaster:
         "Further flags of mesos-master, without dashes.",
         example="{agent_ping_timeout: 15secs}",
         common=True,
+        cautions=[
+            Caution(is_removed, "These requests will no longer need a password.", entry="authenticate_*"),
+            Caution(is_removed, "What these rules forbid will be allowed.", entry="acls"),
+        ],
     )
     limits: Mapping[str, int] = setting(
         EMPTY_MAPPING,
@@ -51,6 +62,7 @@ class MesosAgent:
         form.DIRECTORY,
         "Directory of sandboxes and checkpoints; must survive a reboot.",
         common=True,
+        cautions=[Caution(is_changed, "The agent will not find the volumes and logs in the old directory.")],
     )
     """The default is not the traditional /var/run/mesos, because a reboot empties /var/run and erases the agent's
     state.
@@ -80,8 +92,38 @@ class MesosAgent:
         "Further flags of mesos-agent, without dashes.",
         example="{executor_registration_timeout: 5mins}",
         common=True,
+        cautions=[
+            Caution(is_removed, "These requests will no longer need a password.", entry="authenticate_*"),
+            Caution(is_removed, "What these rules forbid will be allowed.", entry="acls"),
+            Caution(
+                partial(is_lowered, unset=7 * 86400),
+                "The logs of ended tasks will be deleted sooner.",
+                entry="gc_delay",
+            ),
+            Caution(
+                partial(is_raised, unset=0.1),
+                "The logs of ended tasks will be deleted while less than this fraction of the disk is free.",
+                entry="gc_disk_headroom",
+            ),
+            Caution(
+                partial(is_lowered, unset=6 * 3600),
+                "Exited containers will be deleted sooner.",
+                entry="docker_remove_delay",
+            ),
+            Caution(
+                partial(is_lowered, unset=5),
+                "A task that is slow to stop may be killed sooner.",
+                entry="executor_shutdown_grace_period",
+            ),
+        ],
     )
-    disks: tuple[Disk, ...] = setting((), DISKS, "Further disks for persistent volumes.", example=DISKS_EXAMPLE)
+    disks: tuple[Disk, ...] = setting(
+        (),
+        DISKS,
+        "Further disks for persistent volumes.",
+        example=DISKS_EXAMPLE,
+        cautions=[Caution(is_removed, "Volumes on a removed disk will be out of reach.")],
+    )
 
 
 @frozen(kw_only=True)
@@ -95,20 +137,43 @@ class Authentication:
             "The password of each principal, which is Mesos' word for the user name of an operator, a framework or an "
             "agent.",
             example="{operator: env:OPERATOR_SECRET, agent: env:AGENT_SECRET, marathon: env:MARATHON_SECRET}",
+            cautions=[
+                Caution(is_removed, "This principal will no longer be able to log in."),
+                Caution(is_added, "This principal will be able to log in."),
+            ],
         ),
     )
     agents: str | None = setting(
-        None, form.PRINCIPAL, "The principal with which agents authenticate. Default: they need none."
+        None,
+        form.PRINCIPAL,
+        "The principal with which agents authenticate. Default: they need none.",
+        cautions=[Caution(is_removed, "Any machine will be able to register as an agent.")],
     )
     marathon: str | None = setting(None, form.PRINCIPAL, "The principal that Marathon registers with.")
     """With None, Marathon registers without a principal."""
-    frameworks: bool = setting(True, BOOLEAN, "Whether frameworks, such as Marathon, must authenticate.")
+    frameworks: bool = setting(
+        True,
+        BOOLEAN,
+        "Whether frameworks, such as Marathon, must authenticate.",
+        cautions=[Caution(is_removed, "Anyone will be able to run tasks without a password.")],
+    )
     operators: str = setting(
         "changes",
         one_of("none", "changes", "all"),
         "Which requests of people and tools need a password: only changes, or all of them.",
+        cautions=[
+            Caution(
+                lambda old, new: old == "all" or new == "none", "More requests will be answered without a password."
+            )
+        ],
     )
-    acls: str | None = setting(None, form.ACLS, "File with Mesos' access control lists, as JSON.", example="acls.json")
+    acls: str | None = setting(
+        None,
+        form.ACLS,
+        "File with Mesos' access control lists, as JSON.",
+        example="acls.json",
+        cautions=[Caution(is_removed, "What these rules forbid will be allowed.")],
+    )
     """Holds the JSON text, not the path of its file."""
 
 
@@ -121,7 +186,12 @@ class Tls:
     """
 
     certificate: str = field(
-        metadata=inventory_key(form.HOSTS_FILE, "Certificate of a host, as PEM.", example='"tls/{host}.pem"')
+        metadata=inventory_key(
+            form.HOSTS_FILE,
+            "Certificate of a host, as PEM.",
+            example='"tls/{host}.pem"',
+            cautions=[Caution(is_removed, "Connections to masters and agents will not be encrypted.")],
+        )
     )
     key: str = field(
         metadata=inventory_key(
@@ -133,6 +203,7 @@ class Tls:
         form.CERTIFICATES,
         "CA certificates for verifying servers. Without them, servers are not verified.",
         example="tls/ca.pem",
+        cautions=[Caution(is_removed, "Servers will no longer be verified.")],
     )
     """Holds the certificates as PEM, not the path of their file."""
 

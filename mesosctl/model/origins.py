@@ -7,6 +7,7 @@ class `Origins` describes both, and is stored in `Cluster.origins`.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import field
 from typing import NamedTuple
 
 from mesosctl.model.addresses import ClusterAddress
@@ -87,6 +88,8 @@ class Origins:
     This applies only to an inventory that lists its hosts by role. An inventory with the key `hosts` and without
     `defaults` has no edition at all.
     """
+    stated: frozenset[str] = field(default=frozenset(), compare=False)
+    """The keys and sections that the inventory has a line for, such as `monitoring.retention`."""
     overridden: frozenset[str] = frozenset()
     """The keys that the inventory sets itself, although some edition has a default for them."""
     edition: frozenset[str] = frozenset()

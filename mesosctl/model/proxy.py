@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from mesosctl.settings import formats as form
 from mesosctl.settings import proxy_syntax
+from mesosctl.settings.cautions import Caution, is_removed
 from mesosctl.settings.fields import setting
 from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
 from mesosctl.settings.references import PROXY_PASSWORD
@@ -128,6 +129,7 @@ class Proxy:
         "tool's own notation.",
         synonyms=("NO_PROXY",),
         common=True,
+        cautions=[Caution(is_removed, "Servers that only the removed entry covers will be reached through the proxy.")],
     )
     tools: ProxyTools = setting(
         ProxyTools(), Section(ProxyTools), "Tools whose proxy is set. Switching one off restores its previous settings."

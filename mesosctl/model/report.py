@@ -10,13 +10,16 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from mesosctl.model.purpose import Purpose
 from mesosctl.support.frozen import frozen
+
+if TYPE_CHECKING:
+    from mesosctl.model.applied_settings import SettingChange
 
 
 class Status(StrEnum):
@@ -141,6 +144,8 @@ class HostReport:
     """Things that the operator has to do on this host, e.g. reboot."""
     brief_notes: dict[str, str] = field(default_factory=dict)
     """The short forms of some notes, by the note. The screen shows them unless -v is given."""
+    has_finished: bool = False
+    """Whether the host has passed all stages of its last run. A failure elsewhere can stop a host that has none."""
 
     def count(self, status: Status) -> int:
         return sum(result.status is status for stage in self.stages for result in stage.results)
@@ -156,6 +161,8 @@ class Report:
     hosts: dict[str, HostReport] = field(default_factory=dict)
     seconds: float = 0.0
     interrupted: bool = False
+    changed_settings: Sequence[SettingChange] = ()
+    """The settings that the operation's plan has listed."""
 
     def count(self, status: Status) -> int:
         return sum(host.count(status) for host in self.hosts.values())
@@ -183,6 +190,7 @@ class Report:
             host.failure = host.failure or later.failure
             host.notes += [note for note in later.notes if note not in host.notes]
             host.brief_notes |= later.brief_notes
+            host.has_finished = later.has_finished
 
 
 def new_run_id() -> str:

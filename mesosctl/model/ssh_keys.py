@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from mesosctl.settings.cautions import Caution, is_added
 from mesosctl.settings.fields import setting
 from mesosctl.settings.kinds import BOOLEAN, one_of
 from mesosctl.support.frozen import frozen
@@ -27,6 +28,7 @@ class SshKeySettings:
         "Give the SSH user a permanent key. Default: yes, unless a new cluster's login used a certificate, Kerberos "
         "or a code.",
         example="false",
+        cautions=[Caution(is_added, "mesosctl's key will allow logins until it is revoked.")],
     )
     authorized_keys: AuthorizedKeysMode = setting(
         AuthorizedKeysMode.MANAGED,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_lowered
 from mesosctl.settings.fields import setting
 from mesosctl.settings.kinds import Number
 from mesosctl.support.frozen import frozen
@@ -46,6 +47,7 @@ class Limits:
         form.COUNT,
         "The most files that a service may have open. The bundled runtime's containers get at least as many, if the "
         "host permits that.",
+        cautions=[Caution(is_lowered, "A service or task that needs more open files may fail.")],
     )
     nproc: int = setting(
         32768, form.COUNT, "The most processes of a user in login sessions. It does not limit services."

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_added, is_removed
 from mesosctl.settings.fields import setting
 from mesosctl.settings.kinds import BOOLEAN, Either, ListOf
 from mesosctl.support.frozen import frozen
@@ -21,10 +22,20 @@ class TaskPorts:
         "On agents with a public address, admit only the cluster's hosts and private networks to the tasks' ports. "
         "`always` does that on every agent. Needs `firewall: managed`.",
         example="true",
+        cautions=[
+            Caution(
+                lambda old, new: old == ALWAYS or is_removed(old, new),
+                "Anyone may be able to connect to the tasks' ports.",
+            )
+        ],
     )
     allowed_networks: tuple[str, ...] = setting(
         (),
         ListOf(form.NETWORK, example="198.51.100.0/24"),
         "Further networks or addresses that may connect to private task ports.",
         example="[198.51.100.0/24]",
+        cautions=[
+            Caution(is_added, "The added network will reach the tasks' ports."),
+            Caution(is_removed, "The removed network may no longer reach the tasks' ports."),
+        ],
     )

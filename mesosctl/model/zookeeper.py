@@ -12,6 +12,7 @@ from enum import IntEnum
 from mesosctl.model.distribution import TARBALL, Tarball
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
+from mesosctl.settings.cautions import Caution, is_added, is_changed, is_lowered, is_removed
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.kinds import BOOLEAN, Integer, ListOf, MapOf
 from mesosctl.settings.references import SECRET
@@ -25,7 +26,12 @@ class Autopurge:
     """The section `zookeeper.autopurge`."""
 
     interval: int = setting(24, Integer(0, 8760), "Hours between purges; 0 switches purging off.")
-    retain: int = setting(3, Integer(3, 1000), "How many snapshots a purge keeps.")
+    retain: int = setting(
+        3,
+        Integer(3, 1000),
+        "How many snapshots a purge keeps.",
+        cautions=[Caution(is_lowered, "Older snapshots will be deleted.")],
+    )
 
 
 @frozen()
@@ -67,7 +73,12 @@ class Zookeeper:
         "Apache's archive or a mirror of it, for systems without a ZooKeeper package.",
     )
     """The default is the archive, because Apache's other servers drop a release when the next one appears."""
-    client_port: int = setting(2181, form.PORT, "Port for clients.")
+    client_port: int = setting(
+        2181,
+        form.PORT,
+        "Port for clients.",
+        cautions=[Caution(is_changed, "Clients that connect to the old port will get no answer.")],
+    )
     peer_port: int = setting(
         2888, form.PORT, "Port on which followers reach the leader; the Mesos guide uses 2333.", common=True
     )
@@ -87,7 +98,13 @@ class Zookeeper:
     max_client_connections: int = setting(
         60, Integer(0, 100_000), "The most connections that one address may have to a server. 0 means no limit."
     )
-    admin_port: int | None = setting(None, form.PORT, "Port of the admin server. Default: off.", example="8081")
+    admin_port: int | None = setting(
+        None,
+        form.PORT,
+        "Port of the admin server. Default: off.",
+        example="8081",
+        cautions=[Caution(is_added, "The admin server will answer without a password.")],
+    )
     """The admin server is off by default, because ZooKeeper's own default port, 8080, is Marathon's port."""
     commands: tuple[str, ...] = setting(
         ("srvr", "ruok", "mntr"),
@@ -96,9 +113,21 @@ class Zookeeper:
     )
     autopurge: Autopurge = setting(Autopurge(), Section(Autopurge), "Removal of old snapshots.")
     credentials: Credentials | None = setting(
-        None, Section(Credentials), "Credentials of ZooKeeper's digest scheme, for Mesos and Marathon."
+        None,
+        Section(Credentials),
+        "Credentials of ZooKeeper's digest scheme, for Mesos and Marathon.",
+        cautions=[
+            Caution(
+                is_removed, "Anyone who reaches ZooKeeper may be able to change the cluster's state.", entry="password"
+            )
+        ],
     )
-    tls: bool = setting(True, BOOLEAN, "With `secure: true`, encrypt the connections to and among the servers.")
+    tls: bool = setting(
+        True,
+        BOOLEAN,
+        "With `secure: true`, encrypt the connections to and among the servers.",
+        cautions=[Caution(is_removed, "Connections to ZooKeeper will not be encrypted.")],
+    )
     settings: Mapping[str, str] = setting(
         EMPTY_MAPPING,
         MapOf(flags.ZOOKEEPER_SETTING, form.FREE),

@@ -48,7 +48,12 @@ class PlannedRun:
     @property
     def sets_proxy(self) -> bool:
         """Whether hosts get the inventory's proxy settings."""
-        return any("proxy" in step.stage.components for step in self._installing_steps)
+        return "proxy" in self.components
+
+    @property
+    def components(self) -> set[str]:
+        """The components that the steps install or configure."""
+        return {name for step in self._installing_steps for name in step.stage.components}
 
     @property
     def _installing_steps(self) -> list[Step]:
@@ -160,7 +165,10 @@ class Operation(ABC, Generic[P, R]):
     `--accept`, which overrides a safety check.
     """
     checks_services = False
-    """Whether the cluster must afterwards be able to do all that it could before. See `operations/regressions`."""
+    """Whether the cluster must afterwards be able to do all that it could before. See `operations/regressions`.
+
+    Such an operation applies edits of the inventory, so its plan also shows the changed settings.
+    """
     tries_proxy = False
     """Whether the operation's `check` tests the proxy.
 
@@ -205,6 +213,10 @@ class Operation(ABC, Generic[P, R]):
         """
         installing = {step.stage.name for step in plan.steps if step.effect is Effect.INSTALL}
         return Impact(desired_cluster=context.cluster, stages=installing)
+
+    def list_applied_runs(self, plan: P) -> Sequence[PlannedRun]:
+        """Return the runs whose settings the hosts will have afterwards."""
+        return plan.changes
 
     def check(self, plan: P, context: ClusterReader) -> None:
         """Raise RefusedError for dangers that are specific to this operation.

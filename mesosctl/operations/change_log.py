@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from mesosctl.model import Cluster
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import Report, Status
 
 
@@ -17,6 +18,8 @@ class ChangeLog:
 
     reports: list[Report] = field(default_factory=list)
     """One report for each pass over the hosts that could write, and for each other change, such as a call of an API."""
+    settings: list[SettingChange] = field(default_factory=list)
+    """The changed settings that the plan has shown."""
     edited_cluster: Cluster | None = None
     """The cluster that the inventory declares now, if the operation has rewritten that file."""
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 
 from mesosctl.errors import RefusedError
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import HostFailure, Report, ReportListener, SilentListener
 from mesosctl.tasks import Stage
 
@@ -43,6 +44,9 @@ class Events:
 
     def show_failures(self, headline: str, failures: Mapping[str, HostFailure]) -> None:
         """Report why these hosts have failed."""
+
+    def show_setting_changes(self, since: str, changes: Sequence[SettingChange]) -> None:
+        """Report how the settings differ from those of the run at the time `since`."""
 
     def offer(self, question: str) -> bool:
         """Return whether the operator wants an optional step."""

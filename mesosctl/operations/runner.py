@@ -34,9 +34,9 @@ from mesosctl.facts import Facts
 from mesosctl.inventory import edition_choice, naming
 from mesosctl.model import Host, origins
 from mesosctl.model.report import HostReport, Report, new_run_id
-from mesosctl.operations import membership, proxy_gate
+from mesosctl.operations import membership, proxy_gate, settings_edit
 from mesosctl.operations.agents import agent_changes
-from mesosctl.operations.base import Operation, Outcome, P, Plan, Precondition, R
+from mesosctl.operations.base import Operation, Outcome, P, Plan, PlannedRun, Precondition, R
 from mesosctl.operations.change_log import ChangeLog
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents.listing import may_run
@@ -116,13 +116,24 @@ def perform(
         plan = _make_plan(operation, context)
         dependents = _check_plan(operation, plan, context)
         plan = _show_plan(operation, plan, context, dependents, show)
-        lazy_guard = _prepare_guard(context, dependents) if operation.checks_services else None
+
+        # The operator's --accept covers only the hosts and apps that were shown with the plan. If a refusal or a failed
+        # check with the same id now arises for another host or app, it must stop the operation.
+        context = replace(context, accepted=context.accepted.as_announced())
+
+        applied_runs, lazy_guard = operation.list_applied_runs(plan), None
+        if operation.checks_services:
+            lazy_guard = _prepare_guard(context, dependents, applied_runs[0])
+            if plan.pending:
+                change_log.settings = settings_edit.show_changes(applied_runs[0], plan.report)
 
         if dry_run or not plan.pending:
             if lazy_guard and lazy_guard.has_unconfirmed_change and not dry_run:
                 _confirm_earlier_change(plan, context, lazy_guard)
+            if operation.checks_services and not dry_run:
+                _store_settings(applied_runs, plan.report, context, change_log)
             _finish_without_changes(plan, context, change_log, dry_run=dry_run)
-            return Performed(plan, None)
+            return _conclude(plan, None, change_log)
 
         has_asked = _ask_operator(plan, context, yes=yes)
 
@@ -135,7 +146,8 @@ def perform(
         writer = replace(writer, lazy_guard=lazy_guard)
         outcome = _apply_plan(operation, plan, writer)
         _verify_outcome(plan, outcome, writer, dependents)
-        return Performed(plan, outcome)
+        _store_settings(applied_runs, outcome.report, context, change_log)
+        return _conclude(plan, outcome, change_log)
 
 
 @contextmanager
@@ -231,6 +243,7 @@ def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: C
         finally:
             for report in change_log.reports:
                 audit_record.add(report)
+            audit_record.changed_settings = change_log.settings
             audit_record.seconds = time.monotonic() - started
 
             cleanup.callback(_unlock_hosts, context, lock)  # also if the audit log cannot be written
@@ -353,7 +366,7 @@ def _show_plan(
     return plan
 
 
-def _prepare_guard(context: ClusterReader, dependents: Dependents) -> LazyGuard | None:
+def _prepare_guard(context: ClusterReader, dependents: Dependents, planned: PlannedRun) -> LazyGuard | None:
     """Return the guard against changes that break the cluster, or None if the cluster is not running."""
     stored = baseline.find_stored(context.cluster, context.facts)
     if stored:
@@ -365,7 +378,7 @@ def _prepare_guard(context: ClusterReader, dependents: Dependents) -> LazyGuard 
     def create_guard(run: Run, changes: ServiceChanges) -> StageGuard:
         from mesosctl.operations.regressions.guard import Guard  # slow to import
 
-        return Guard(context, dependents, run, changes)
+        return Guard(context, dependents, run, changes, settings_edit.find_changes(planned))
 
     return LazyGuard(create_guard, has_unconfirmed_change=stored is not None)
 
@@ -419,10 +432,6 @@ def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
 
 def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> R:
     """Carry out the plan. Before each run, the safety checks are repeated with the hosts' current facts."""
-    # The operator's --accept covers only the hosts and apps that were shown with the plan. If a refusal with the same
-    # id now arises for another host or app, that refusal must stop the operation.
-    context = replace(context, accepted=context.accepted.as_announced())
-
     try:
         return operation.apply(plan, context)
     except KeyboardInterrupt:
@@ -480,6 +489,28 @@ def _verify_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, depend
     finally:
         if has_succeeded:
             _warn_of_unmatched_ids(context)
+
+
+def _store_settings(
+    runs: Sequence[PlannedRun], report: Report | None, context: ClusterReader, change_log: ChangeLog
+) -> None:
+    """Store the applied settings on the hosts on which the operation has succeeded."""
+    if not runs or (report and report.interrupted):
+        return
+
+    skipped = set(context.survey.list_unreached_hosts())
+    if report and report.failed:
+        # The report of an operation with several runs does not tell which hosts have had all of them.
+        finished = {name for name, host in report.hosts.items() if host.has_finished and len(runs) == 1}
+        skipped |= {host.name for run in runs for host in run.context.limit.hosts} - (finished - report.failures.keys())
+    settings_edit.store(context, change_log.edited_cluster or runs[0].context.cluster, runs, skipped=skipped)
+
+
+def _conclude(plan: P, outcome: R | None, change_log: ChangeLog) -> Performed[P, R]:
+    performed = Performed(plan, outcome)
+    if performed.report:
+        performed.report.changed_settings = change_log.settings
+    return performed
 
 
 def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:

@@ -233,6 +233,8 @@ def _run_stages_forwards(
             hook.after(prepared_cluster)
     if guard and run.alive:
         guard.check_result()
+    for host in run.alive:
+        run.report.hosts[host.name].has_finished = True
 
 
 def _apply_stage(

@@ -58,6 +58,8 @@ _PLAIN_CHECK = re.compile(r":|true|(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+
 
 STATE_DIR = "/var/lib/mesosctl"
 """The folder in which a host keeps what `mesosctl reset` needs to undo changes. The prelude calls it `$S`."""
+APPLIED_SETTINGS = f"{STATE_DIR}/settings.json"
+"""The settings of the last successful run on a host. See `operations/settings_edit.py`."""
 
 PACKAGE_BY_CONFFILE = {
     "/etc/wgetrc": "wget",
@@ -153,6 +155,9 @@ def compile_program(
     body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_compile_log_variables(resources, lock))
+        # These change a host without recording its settings. The file goes first, because they may be interrupted.
+        if mode.revert or lock.action in ("rollback", "ansible"):
+            body.append(f"[ ! -e {APPLIED_SETTINGS} ] || rm -f {APPLIED_SETTINGS}\n")
     # A directory for a service's data or logs has `entries`: patterns for the files that the service writes. The
     # prelude treats everything else in that directory as somebody else's files. But the directory of one service may
     # lie inside the directory of another. So the shell variable `managed` lists all these directories, and the prelude

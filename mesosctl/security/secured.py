@@ -28,8 +28,8 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """
     # A `Secret` consists of a reference, which says where the secret comes from, and a value. For all secrets from the
     # vault, the reference is the vault's file.
-    vault_reference = f"file:{ClusterState(cluster.state_dir).secrets}"
-    cluster = _remove_vault_settings(cluster, vault_reference)
+    vault_reference = _make_vault_reference(cluster)
+    cluster = remove_vault_settings(cluster)
 
     generated_credentials = {
         name: Secret(vault_reference, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)
@@ -76,16 +76,21 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     )
 
 
-def _remove_vault_settings(cluster: AnyCluster, vault_reference: str) -> AnyCluster:
+def _make_vault_reference(cluster: AnyCluster) -> str:
+    return f"file:{ClusterState(cluster.state_dir).secrets}"
+
+
+def remove_vault_settings(cluster: AnyCluster) -> AnyCluster:
     """Return the cluster without the credentials, certificates and flags that an earlier `apply_vault` has added.
 
     If these settings stayed, they would be mistaken for the user's own settings, and would take precedence over the new
-    vault. The added secrets are recognized by their reference, which is `vault_reference`.
+    vault. The added secrets are recognized by their reference.
     """
     authentication, zookeeper = cluster.mesos.authentication, cluster.zookeeper
     if not (cluster.vault and authentication):
         return cluster
 
+    vault_reference = _make_vault_reference(cluster)
     credentials = {
         name: secret for name, secret in authentication.credentials.items() if secret.reference != vault_reference
     }
@@ -98,7 +103,7 @@ def _remove_vault_settings(cluster: AnyCluster, vault_reference: str) -> AnyClus
     return replace(
         cluster,
         hosts=tuple(replace(host, certificate="", key=None) for host in cluster.hosts),
-        mesos=replace(cluster.mesos, authentication=replace(authentication, credentials=credentials)),
+        mesos=replace(cluster.mesos, authentication=replace(authentication, credentials=credentials), tls=None),
         zookeeper=zookeeper,
         marathon=replace(cluster.marathon, flags=MappingProxyType(flags)),
     )

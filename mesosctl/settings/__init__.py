@@ -10,7 +10,8 @@ from here, and `mesosctl.inventory` reads, checks and edits whole files. In read
 - `section.py`: a `Section` is the kind that reads a YAML mapping into such a dataclass.
 - `yaml_parser.py` and `nodes.py`: YAML becomes a tree of nodes that know their line and column.
 - `reader.py` and `problem.py`: the `SettingsReader` collects what is wrong, so that messages can show the line.
-- `mask.py` hides the values of secrets in output.
+- `cautions.py`: what a plan says about a key whose value changes.
+- `mask.py` hides the values of secrets in output, and `hidden_values.py` in a list of settings.
 
 Nearly every command imports the model, and with it most of this package. So only `yaml_parser.py` may import PyYAML at
 its top.

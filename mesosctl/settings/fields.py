@@ -17,10 +17,11 @@ checkers see that the constructor needs the argument:
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, TypedDict, TypeVar, Unpack, cast
 
+from mesosctl.settings.cautions import Caution
 from mesosctl.settings.kinds import Kind
 
 Value = TypeVar("Value")
@@ -42,6 +43,8 @@ class KeyOptions(TypedDict, total=False):
     """Other names under which the key is accepted."""
     common: bool
     """Whether most operators need the key. `mesosctl init` shows such keys in a new inventory."""
+    cautions: Sequence[Caution]
+    """What a plan says if the value changes. Those of a section apply to its keys that have none."""
     name: str
     """The name of the key, if it differs from the field's name. This is needed if the key is a Python keyword."""
     key_default: Any
@@ -90,6 +93,7 @@ class Key:
         example: str = "",
         synonyms: tuple[str, ...] = (),
         common: bool = False,
+        cautions: Sequence[Caution] = (),
         field_name: str | None = None,
     ) -> None:
         self.name = name
@@ -99,6 +103,7 @@ class Key:
         self.example = example
         self.synonyms = synonyms
         self.common = common
+        self.cautions = cautions
         self.field_name = field_name
         """The name of the field that declares the key, or None if the key has no field."""
 

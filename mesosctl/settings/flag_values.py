@@ -138,6 +138,14 @@ def uses_cgroup_isolator(agent_flags: Mapping[str, str], name: str) -> bool:
     return has_old_name or f"cgroups/{name}" in listed or "cgroups/all" in listed
 
 
+HEADROOM = "gc_disk_headroom"
+
+
+def exceeds_whole_disk(headroom: str) -> bool:
+    """Whether a value of the agent's flag `HEADROOM` is above 1, as a percentage would be."""
+    return bool(re.fullmatch(r"\+?[0-9]*\.?[0-9]+", headroom)) and float(headroom) > 1
+
+
 CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}
 """The flags that Clusterd, a fork of Apache Mesos, adds to master and agent, with their types ("" for free text)."""
 

@@ -8,6 +8,7 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.clients import specs
 from mesosctl.clients.answers import AppOrPod, Document, Spec
 from mesosctl.clients.marathon import APP_STATE_PARTS
+from mesosctl.clients.probe_app import is_probe_app
 from mesosctl.clients.state import AppState, build_states
 from mesosctl.support.frozen import frozen
 
@@ -36,6 +37,7 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     """
     marathon = connection.marathon
     apps = marathon.apps(label=label, id=part, embed=APP_STATE_PARTS)  # `embed` adds each app's tasks and other state
+    apps = [app for app in apps if not is_probe_app(app.spec)]
     pods = [pod for pod in marathon.pods() if (part or "").lower() in pod.id]
     if label:
         pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]

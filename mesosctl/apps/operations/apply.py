@@ -29,6 +29,7 @@ from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
+from mesosctl.clients.probe_app import is_probe_app
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.support.frozen import frozen
@@ -89,7 +90,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
         pruned: list[SpecChange] = []
         for id, definition in sorted(tree.present.items()):
-            is_obsolete = not definition.is_group and id not in tree.specs
+            is_obsolete = not (definition.is_group or id in tree.specs or is_probe_app(definition.body))
             if is_obsolete and any(is_below(id, group) for group in groups_to_prune):
                 pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=definition.body))
 

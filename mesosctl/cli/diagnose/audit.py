@@ -19,6 +19,7 @@ import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, print_table, run_options
 from mesosctl.cli.output.failures import format_failures
+from mesosctl.cli.output.setting_changes import show_setting_changes
 from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
@@ -27,6 +28,7 @@ from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.requests import collect_requests
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import Report
 from mesosctl.support.text import format_duration, host_list
 from mesosctl.tasks.mesos import logins
@@ -174,8 +176,10 @@ def _report_failed_hosts(report: Report, options: RunOptions, consequence: str =
 def _show_run(record: Entry) -> None:
     """Print all fields of one run, and then each changed file, package or service with its hosts."""
     for key, value in record.items():
-        if key != "changes":
+        if key not in ("changes", "changed_settings"):
             echo(f"{key + ':':<14}{_format_value(value)}")
+    if settings := record.get("changed_settings"):
+        show_setting_changes("settings:", [SettingChange(**fields) for fields in settings])
     if changes := record.get("changes"):
         echo("changes:")
         for resource, hosts in changes.items():

@@ -6,6 +6,7 @@ The text form of the summary fits on one screen. With `--output json`, standard 
 
     {"run": id, "cluster": name, "action": name, "seconds": number, "interrupted": bool,
      "counts": {"ok": n, "changed": n, "pending": n, "failed": n, "skipped": n},
+     "changed_settings": [the fields of a `SettingChange`],
      "hosts": {NAME: {"failure": null or {"cause": id, "message": text, "fix": text},
                       "notes": [text],
                       "stages": [{"stage": name, "seconds": number,
@@ -85,6 +86,7 @@ def build_document(report: Report) -> dict[str, Any]:
         "seconds": round(report.seconds, 3),
         "interrupted": report.interrupted,
         "counts": {str(status): report.count(status) for status in Status},
+        "changed_settings": [asdict(change) for change in report.changed_settings],
         "hosts": {name: _build_host_document(host) for name, host in report.hosts.items()},
     }
 

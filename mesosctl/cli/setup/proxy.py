@@ -255,8 +255,8 @@ def _show_settings(cluster: Cluster, report: Report, review: SettingsReview, *, 
         echo(line)
     if review.settings and not any(review.settings.values()):
         echo("no proxy is declared or set")
-    if apps := proxy_processes.connect_and_find_outdated_apps(cluster, review.agents.values()):
-        echo(click.style(proxy_processes.format_restart_advice(apps), fg="yellow"))
+    if advice := proxy_processes.connect_and_advise_on_restarts(cluster, review.agents.values()):
+        echo(click.style(advice, fg="yellow"))
     _print_overrides(review)
     _print_failures(report, verbose=verbose)
 

@@ -1,6 +1,6 @@
 """Parses the proxy settings that mesosctl last wrote to a host.
 
-Before mesosctl replaces these settings, `operations/proxy_gate.py` compares them with the inventory. Both functions get
+Before mesosctl replaces these settings, `operations/proxy_gate.py` compares them with the inventory. The functions get
 a `text` that the host has reported. It consists of those lines in mesosctl's configuration files that contain a proxy's
 address or the no_proxy list.
 """
@@ -24,6 +24,21 @@ def has_different_no_proxy(cluster: Cluster, text: str) -> bool:
     if not present:
         return False
     return present != [f"export no_proxy={sh(no_proxy.format_for_environment(cluster))}"]
+
+
+def find_route(url: str, proxy: Proxy, no_proxy_list: str) -> str:
+    """Return the proxy through which an agent's fetcher downloads a URL, or "direct"."""
+    from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined]  # slow to import
+
+    parts = urlsplit(url)
+    address = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp}.get(parts.scheme)
+    is_exempt = proxy_bypass_environment(parts.netloc.rpartition("@")[2], {"no": no_proxy_list})
+    return str(address) if address and not is_exempt else "direct"
+
+
+def parse_no_proxy(text: str) -> str:
+    """Return the no_proxy list in `text`. The agent's own file comes last."""
+    return ["", *re.findall(r"(?m)^export no_proxy='?([^'\n]*)", text)][-1]
 
 
 @functools.lru_cache(maxsize=16)  # most hosts have the same settings

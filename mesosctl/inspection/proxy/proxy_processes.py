@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
+from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.engine.probe import ask
@@ -239,22 +240,37 @@ def _fetch_defined_variables(apis: ClusterApis) -> dict[str, set[str]] | None:
         return None
 
 
-def connect_and_find_outdated_apps(cluster: Cluster, agents: Iterable[AgentProxy]) -> list[str]:
-    """Like `find_outdated_apps`, but open a connection to the cluster's APIs for this call."""
+def connect_and_advise_on_restarts(cluster: Cluster, agents: Iterable[AgentProxy]) -> str:
+    """Like `advise_on_restarts`, but open a connection to the cluster's APIs for this call."""
     with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        return find_outdated_apps(agents, apis)
+        return advise_on_restarts(agents, apis)
 
 
-def format_restart_advice(apps: Sequence[str]) -> str:
-    """Return the message that asks the operator to restart these outdated apps."""
-    without_room = "\n    If no second instance fits, as with a fixed port on one agent, scale the app to 0 and back."
+def advise_on_restarts(agents: Iterable[AgentProxy], apis: ClusterApis) -> str:
+    """Return the message that asks the operator to restart the outdated apps, or "" if there are none."""
+    if not (apps := find_outdated_apps(agents, apis)):
+        return ""
+
     restart = f"mesosctl app restart {' '.join(apps)}"
-    if len(apps) == 1:
-        return f"{apps[0]} still runs with the previous proxy settings\n  → {restart}{without_room}"
-    return (
-        f"{plural(len(apps), 'app')} still run with the previous proxy settings: {', '.join(apps)}\n"
-        f"  → restart them, or only those that use the proxy: {restart}{without_room}"
-    )
+    lines = [
+        f"{apps[0]} still runs with the previous proxy settings\n  → {restart}"
+        if len(apps) == 1
+        else f"{plural(len(apps), 'app')} still run with the previous proxy settings: {', '.join(apps)}\n"
+        f"  → restart them, or only those that use the proxy: {restart}"
+    ]
+    with suppress(MesosctlError):
+        definitions = specs.fetch_definitions(apis.marathon, apps)
+        if down := [id for id, definition in definitions.items() if _stops_before_restart(definition)]:
+            lines.append(f"{', '.join(down)} will be down until the new instances run, and stay down if those fail.")
+    lines.append("If no second instance fits, as with a fixed port on one agent, scale the app to 0 and back.")
+    return "\n    ".join(lines)
+
+
+def _stops_before_restart(definition: Spec) -> bool:
+    """Return whether Marathon may stop all instances of an app or a pod before a new one is ready."""
+    strategy = definition.get("upgradeStrategy") or (definition.get("scheduling") or {}).get("upgrade") or {}
+    has_one_volume_holder = specs.has_volumes(definition) and specs.instances_of(definition) == 1
+    return has_one_volume_holder or strategy.get("minimumHealthCapacity") == 0
 
 
 def _is_outdated(task: TaskProxy, agent_proxy: AgentProxy, ignored_names: Iterable[str] = ()) -> bool:

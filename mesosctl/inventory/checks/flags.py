@@ -12,7 +12,9 @@ from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability, Clusterd, MesosKind
 from mesosctl.settings.flag_values import (
     CLUSTERD_FLAGS,
+    HEADROOM,
     ISOLATORS,
+    exceeds_whole_disk,
     find_unsupported_flags,
     load_marathon_flags,
     uses_cgroup_isolator,
@@ -173,6 +175,17 @@ def check_task_variables(
         severity=Severity.WARNING,
         expected="""for instance '{"DATACENTER": "fra1"}'""",
     )
+
+
+def check_disk_headroom(section: KeyPath, flags: Mapping[str, str], reader: SettingsReader) -> None:
+    """Warn of a headroom above 1. It is no error, because an existing cluster may have it."""
+    if exceeds_whole_disk(flags.get(HEADROOM, "")):
+        reader.report_at_path(
+            (*section, "flags", HEADROOM),
+            f"`{HEADROOM}` is more than the whole disk, so agents delete the logs of ended tasks at once",
+            severity=Severity.WARNING,
+            expected="a fraction, such as 0.1 for 10 %",
+        )
 
 
 def check_volume_retention(cluster: DeclaredCluster, reader: SettingsReader) -> None:

@@ -28,6 +28,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import Impact
 from mesosctl.operations.context import ClusterReader
+from mesosctl.operations.dependents import downloads
 from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.problems import Problem
@@ -166,6 +167,8 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
                 *_find_former_agents_withdrawal(context, cluster),
             ]
             withdrawals += _find_relabelled_agents_withdrawal(context, cluster)
+        if impact.includes("proxy") or impact.includes("prepare"):
+            withdrawals += _find_download_withdrawal(context, cluster)
         if impact.includes(NAMES.stage):
             withdrawals += _find_names_withdrawal(cluster, selected_facts)
         if impact.includes(INGRESS.stage):
@@ -409,6 +412,28 @@ def _make_agents_withdrawal(context: ClusterReader, cluster: Cluster, hosts: Seq
         "other agent",
         fix="keep the role agent, or change these constraints first",
         concerns=is_pinned,
+    )
+
+
+def _find_download_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
+    """Yield a warning about the servers in apps' `fetch` that agents will reach another way, if their proxy changes."""
+    agents = (context.facts.get(host.name) for host in context.limit.hosts if host.has(Role.AGENT))
+    present = {facts.proxy_files.settings for facts in agents if facts and AGENT in facts.started}
+    if not downloads.may_change_routes(cluster, present):
+        return
+
+    def list_changes(dependent: Dependent) -> list[str]:
+        return sorted(set(downloads.list_route_changes(cluster, present, dependent.definition)))
+
+    yield Withdrawal(
+        id="proxy-blocked",
+        what="these apps will download their files another way, and cannot start a task unless that way works",
+        fix="",
+        concerns=lambda dependent: bool(list_changes(dependent)),
+        describe=lambda dependent: f"{dependent.name} ({', '.join(list_changes(dependent))})",
+        is_announced=True,
+        is_certain=False,
+        excuses_apps=False,
     )
 
 

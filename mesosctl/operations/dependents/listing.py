@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from mesosctl.clients.probe_app import is_probe_app
 from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
@@ -30,8 +31,6 @@ from mesosctl.transport import TransportError
 
 Json = dict[str, Any]
 
-PROBE_APP, PROBE_LABEL = "/mesosctl-probe", "MESOSCTL_PROBE"
-"""The id of the test app, and the label without which an app of that id is somebody else's."""
 _APPS = "/v2/apps?embed=apps.tasks&embed=apps.deployments&embed=apps.diagnosis&embed=apps.lastTaskFailure"
 _PODS = "/v2/pods/::status"
 _JOBS = "/v1/jobs"
@@ -61,10 +60,6 @@ class WorkingApp(msgspec.Struct, frozen=True, kw_only=True):
     unserved_urls: frozenset[str]
     has_crashed: bool = False
     """Whether a task had failed shortly before the operation. Further crashes then cause only a warning."""
-
-
-def is_probe_app(app: Json) -> bool:
-    return app["id"] == PROBE_APP and PROBE_LABEL in (app.get("labels") or {})
 
 
 def was_marathon_ever_started(context: ClusterReader) -> bool:

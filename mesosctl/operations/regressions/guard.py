@@ -20,6 +20,7 @@ from mesosctl.engine.drift_check import ServiceChanges
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import Action, HostFailure, Report, Status
 from mesosctl.operations import hooks
 from mesosctl.operations.context import ClusterReader
@@ -45,7 +46,14 @@ from mesosctl.tasks.record.revision import BASELINE
 class Guard:
     """The `StageGuard` of one operation. Creating it takes the baseline, and stores it on the servers."""
 
-    def __init__(self, context: ClusterReader, dependents: Dependents, run: Run, changes: ServiceChanges) -> None:
+    def __init__(
+        self,
+        context: ClusterReader,
+        dependents: Dependents,
+        run: Run,
+        changes: ServiceChanges,
+        edit: Sequence[SettingChange],
+    ) -> None:
         stored = baselines.find_stored(run.cluster, context.facts)
         self._context, self._dependents = context, dependents
         self._baseline = deepcopy(stored) or Baseline(id=run.report.run_id, has_failed=False)
@@ -53,7 +61,7 @@ class Guard:
         self._has_inherited = stored is not None
         self._is_repeat = self._has_inherited and not changes.reconfigured
 
-        self._observer = Observer(context, run, run.cluster)
+        self._observer = Observer(context, run, run.cluster, edit)
         self._expectations = Expectations(self._observer, self._baseline)
         self._judge = Judge(self._observer, self._baseline, self._expectations)
         self._agents = AgentRestarts(self._judge, self._store, self._lacks_answers)
@@ -224,7 +232,7 @@ class Guard:
         for name in names:
             host = self._observer.run.report.hosts[name]
             if host.failure:
-                lines = [host.failure.message, *messages.describe_change(self._baseline)]
+                lines = [host.failure.message, *messages.describe_change(self._observer, self._baseline)]
                 host.failure = replace(host.failure, message="\n".join(lines))
 
     def _stop_for(self, faults: Faults, stage: Stage = CONFIRM) -> None:
@@ -313,7 +321,7 @@ class Guard:
         except after.BrokenAppsError as error:
             if not self._accepts(messages.LOST_APPS):
                 self._store_after_runs(has_failed=True)
-                what = "\n".join([error.what, *messages.describe_change(self._baseline)])
+                what = "\n".join([error.what, *messages.describe_change(self._observer, self._baseline)])
                 advice = messages.advise(self._context.action, [messages.LOST_APPS])
                 raise after.BrokenAppsError(what, fix=f"{error.fix}\n  {advice}") from None
             self._context.events.warn(f"warning: accepted: {error.what}")

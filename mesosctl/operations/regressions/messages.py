@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator
 
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Role
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.regressions.baseline import OFFER_KINDS, Baseline, Faults, Kind
 from mesosctl.operations.regressions.observer import Observer
@@ -67,13 +69,13 @@ def make_failure(observer: Observer, baseline: Baseline, faults: Faults, failed_
         lines.append(f"Also, {text}" if lines else text)
         ids.append(problem.id)
 
-    message = observer.run.mask("\n".join([*lines, *describe_change(baseline)]))
+    message = observer.run.mask("\n".join([*lines, *describe_change(observer, baseline)]))
     return HostFailure(cause=ids[0], message=message, fix=advise(observer.context.action, ids))
 
 
 def make_unchecked_failure(observer: Observer, baseline: Baseline) -> HostFailure:
     """Return the failure of a run that has stopped because a check got no answer."""
-    lines = [f"the run has stopped, because {observer.unanswered[0]}", *describe_change(baseline)]
+    lines = [f"the run has stopped, because {observer.unanswered[0]}", *describe_change(observer, baseline)]
     return HostFailure(
         cause=NOT_CHECKED,
         message=observer.run.mask("\n".join(lines)),
@@ -81,8 +83,8 @@ def make_unchecked_failure(observer: Observer, baseline: Baseline) -> HostFailur
     )
 
 
-def describe_change(baseline: Baseline) -> Iterator[str]:
-    """Yield a line about the changed settings, and a line about the hosts that have them."""
+def describe_change(observer: Observer, baseline: Baseline) -> Iterator[str]:
+    """Yield a line each about the changed files, the hosts that have them, and the inventory's old values."""
     files = sorted(baseline.changed_files.items(), key=lambda file: not file[1])
     changes = [f"{list_some(sorted(names), 'settings')} in {path}" if names else path for path, names in files]
     if changes:
@@ -90,6 +92,16 @@ def describe_change(baseline: Baseline) -> Iterator[str]:
     if baseline.changed_hosts:
         hosts = host_list(sorted(baseline.changed_hosts), 60)
         yield f"The new files reached {hosts}. Until they are replaced, a service that restarts will read them."
+    if observer.edit:
+        yield f"The way back: {'; '.join(map(_describe_old_value, observer.edit))}"
+
+
+def _describe_old_value(change: SettingChange) -> str:
+    hosts = host_list(change.hosts, 40)
+    if change.key.startswith("roles."):
+        return f"{hosts} {'with' if change.old else 'without'} the role {change.key.removeprefix('roles.')}"
+    setting = f"no {change.key}" if change.old is None else f"{change.key}: {format_flow(change.old)}"
+    return setting if change.is_everywhere else f"{setting} on {hosts}"
 
 
 def advise(action: str, ids: Iterable[str]) -> str:

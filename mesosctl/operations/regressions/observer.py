@@ -13,6 +13,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.status.status import build_units_script, parse_host_status
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.host import SERVER_ROLES
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.context import ClusterReader
@@ -44,6 +45,8 @@ class Observer:
     context: ClusterReader
     run: Run
     cluster: Cluster
+    edit: Sequence[SettingChange] = ()
+    """How the inventory differs from the settings of the last successful run."""
     configured: set[str] = field(default_factory=set)
     """The hosts that have got the inventory's settings for masters and Marathon."""
     statuses: dict[str, HostStatus] = field(default_factory=dict)

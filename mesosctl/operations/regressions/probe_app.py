@@ -12,12 +12,14 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
+from mesosctl.clients.probe_app import PROBE_APP, PROBE_LABEL, is_probe_app
 from mesosctl.engine.probe import ask_without_failing
 from mesosctl.inspection.probes.probe_tasks import NEEDS
 from mesosctl.model import Host, Role
-from mesosctl.operations.dependents.listing import PROBE_APP, PROBE_LABEL, Json, is_probe_app
+from mesosctl.operations.dependents.listing import Json
 from mesosctl.operations.regressions.observer import Observer
 from mesosctl.resources.program import read_compact_script
+from mesosctl.shared.marathon_model.answers import verdict
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.common.local_http import pack_output, unpack_response
 from mesosctl.tasks.marathon.service import build_get_command
@@ -27,8 +29,6 @@ START_SECONDS = 60.0
 POLL_SECONDS = 0.1
 _PATH = f"/v2/apps{PROBE_APP}"
 _NO_PORT_STATUS = 78
-_NO_ROOM = re.compile(r"the limit '|max_apps|service port", re.IGNORECASE)
-"""Matches Marathon's reasons for refusing an app that only say that there is no room for it."""
 
 
 class Outcome(Enum):
@@ -55,8 +55,9 @@ class ProbeApp:
 
     def try_start(self, agent: Host | None) -> AppResult:
         """Run the app on this agent, or on any, until it listens on its port or fails."""
+        definition = self._build_definition(agent)
         try:
-            status, answer = self._request("POST", "/v2/apps", json.dumps(self._build_definition(agent)))
+            status, answer = self._request("POST", "/v2/apps", json.dumps(definition))
             # The app exists already if the request was repeated after a lost connection.
             if status in (201, 409):
                 return self._await_start()
@@ -65,7 +66,7 @@ class ProbeApp:
 
             errors = [str(error) for detail in answer.get("details", ()) for error in detail.get("errors", ())]
             reason = f"Marathon refuses it: {'; '.join(errors) or answer.get('message', status)}"
-            has_no_room = status == 413 or _NO_ROOM.search(reason)
+            has_no_room = status == 413 or self._exceeds_limit(definition)
             return AppResult(Outcome.NO_ROOM if has_no_room else Outcome.FAILED, reason)
         finally:
             self.delete()
@@ -81,6 +82,11 @@ class ProbeApp:
         self.may_be_left = status not in (200, 404)
         if self.may_be_left:
             self.observer.note(f"the test app {PROBE_APP} may be left; the next `mesosctl bootstrap` deletes it")
+
+    def _exceeds_limit(self, definition: Json) -> bool:
+        """Return whether Marathon's dry run refuses the app for a limit, which the plan has announced."""
+        status, answer = self._request("POST", verdict.PATH, json.dumps({"apps": [definition]}))
+        return status == 200 and any(item["code"] == verdict.Code.OVER_LIMIT for item in answer.get("refusals", ()))
 
     def _is_being_deployed(self) -> bool:
         status, deployments = self._request("GET", "/v2/deployments")

@@ -1,7 +1,7 @@
 """Requests the apps' URLs as a client would, and tells whether the ingress turns that client away.
 
 Each ingress host connects to its own address in the cluster, so the ingress sees a client from the hosts' network. No
-request has a password, uses a proxy or follows a redirect. Whatever the app itself answers counts as success.
+request has a password, uses a proxy or follows a redirect. Whatever status the app itself answers counts as success.
 """
 
 from __future__ import annotations
@@ -24,11 +24,14 @@ from mesosctl.templates.filters import sh
 SAMPLE_SIZE = 24
 """How many requests each ingress host gets at most."""
 AWAITS_ACME = "it waits for a certificate from ACME"
+SILENT = "there is no answer"
 _FAULTS = {
     "refused": "the connection is refused",
     "closed": "the connection is closed at once",
     "forbidden": "the ingress answers 403 to a client in the hosts' own network",
     "unknown": "the ingress answers 404, as it has no such route",
+    "unavailable": "the ingress answers 503, as it reaches no instance",
+    "late": "the ingress answers 504, as the app takes longer than `ingress.timeout`",
 }
 
 
@@ -69,8 +72,8 @@ def choose_sample(cluster: Cluster, apps: Sequence[Json]) -> set[UrlRequest]:
     return set(list(in_turn)[: SAMPLE_SIZE * len(cluster.with_role(Role.INGRESS))])
 
 
-def send_requests(observer: Observer, requests: Collection[UrlRequest]) -> dict[UrlRequest, str]:
-    """Return the fault of each request, or "" if it has none. A request without a result is left out."""
+def send_requests(observer: Observer, requests: Collection[UrlRequest], *, seconds: int) -> dict[UrlRequest, str]:
+    """Return the fault of each request, or "" if it has none. Requests whose host cannot be asked are left out."""
     numbered = list(enumerate(requests))
 
     def build_script(host: Host) -> str:
@@ -80,6 +83,7 @@ def send_requests(observer: Observer, requests: Collection[UrlRequest]) -> dict[
             "url_host": url_host,
             "folder": service.FOLDER,
             "run_dir": service.RUN_DIR,
+            "seconds": str(seconds),
         }
         calls = (
             f"request {number} {sh(url.scheme)} {url.service_port} {sh(url.name or url_host)} {sh(url.path)} &\n"
@@ -93,22 +97,21 @@ def send_requests(observer: Observer, requests: Collection[UrlRequest]) -> dict[
     for name, failure in failures.items():
         observer.note_unanswered(f"the URLs on {name} were not checked: {failure.message}")
 
-    faults = {
+    return {
         request: _find_fault(observer.cluster, request, answers[request.ingress].all(f"url{number}"))
         for number, request in numbered
         if request.ingress in answers
     }
-    return {request: fault for request, fault in faults.items() if fault is not None}
 
 
-def _find_fault(cluster: Cluster, request: UrlRequest, lines: Sequence[str]) -> str | None:
-    """Return the fault that the lines from `urls.sh` show, "" if they show success, or else None."""
+def _find_fault(cluster: Cluster, request: UrlRequest, lines: Sequence[str]) -> str:
+    """Return the fault that the lines from `urls.sh` show, or "" if they show success."""
     if fault := next((_FAULTS[line] for line in lines if line in _FAULTS), ""):
         return fault
+    if ("connected" if request.scheme == "tcp" else "answered") not in lines:
+        return SILENT
     if request.scheme != "https":
-        return "" if "connected" in lines else None
-    if "-----END CERTIFICATE-----" not in lines:
-        return None
+        return ""
 
     flaw = name_certificates.find_flaw("\n".join(lines), request.name, get_ca_certificates(cluster))
     return AWAITS_ACME if flaw and name_certificates.is_left_to_acme(cluster, request.name) else flaw

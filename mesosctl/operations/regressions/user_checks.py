@@ -6,6 +6,7 @@ These questions take seconds, so each is asked only if the operation changes the
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 
 from mesosctl.engine.drift_check import ServiceChanges
 from mesosctl.model import Role
@@ -13,7 +14,7 @@ from mesosctl.operations.dependents import after, listing
 from mesosctl.operations.dependents.before import LOST_URLS
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.regressions import messages, urls
-from mesosctl.operations.regressions.baseline import Ability, Baseline, Kind
+from mesosctl.operations.regressions.baseline import Ability, Baseline, Kind, UrlRequest
 from mesosctl.operations.regressions.expectations import Expectations
 from mesosctl.operations.regressions.observer import Observer
 from mesosctl.operations.regressions.probe_app import Outcome, ProbeApp
@@ -23,12 +24,14 @@ from mesosctl.support.text import MAX_LISTED_NAMES, list_some, printable_line
 
 URL_SECONDS = 20.0
 """How long a URL must keep failing to count as lost."""
+ANSWER_SECONDS = (5, 15)
+"""How long an answer may take before and after the change. The margin keeps a slow app from blaming an edit."""
 POLL_SECONDS = 2.0
 _LOST_LAUNCH = "lost-launch"
 
 
 class UserChecks:
-    """Keeps `urls` and `app_agent` of the baseline. What is confirmed or accepted leaves them, and the rest stays."""
+    """Keeps `urls` and `app_agent` of the baseline, and removes each entry once it is confirmed or accepted."""
 
     def __init__(self, observer: Observer, baseline: Baseline, expectations: Expectations) -> None:
         self.observer, self.baseline, self.expectations = observer, baseline, expectations
@@ -47,14 +50,16 @@ class UserChecks:
             self._app.delete()
 
         if Role.INGRESS in roles:
-            sample = urls.choose_sample(observer.cluster, [app for app in listed.apps if app["id"] in baseline.apps])
-            faults = urls.send_requests(observer, sample)
+            # An app that crashes by itself would lose its URLs at any time.
+            steady = {id for id, app in baseline.apps.items() if not app.has_crashed}
+            sample = urls.choose_sample(observer.cluster, [app for app in listed.apps if app["id"] in steady])
+            faults = urls.send_requests(observer, sample, seconds=ANSWER_SECONDS[0])
             baseline.urls |= {request for request, fault in faults.items() if not fault}
-            if unanswered := sorted(map(str, sample - faults.keys())):
+            if unanswered := sorted(str(url) for url in sample if faults.get(url, urls.SILENT) == urls.SILENT):
                 observer.note(f"not checked, for lack of an answer before the change: {list_some(unanswered, 'URLs')}")
 
-        # An upgrade changes Marathon's program, and none of its settings. A first app would end the protection of the
-        # ingress against a Marathon that has lost its state.
+        # An upgrade changes Marathon's program, and none of its settings. If Marathon has lost its state, the ingress
+        # keeps its routes only while Marathon is empty, so the test app must never be the first.
         needs_app = Role.MARATHON in roles and observer.context.action != "upgrade" and listed.apps
         agent = next((host for host in observer.cluster.hosts if baseline.launches.get(host.name)), None)
         if needs_app and agent and not baseline.app_agent:
@@ -70,29 +75,35 @@ class UserChecks:
         if not self.is_unfinished:
             return None
         with context.open_run() as self.observer.run:
-            losses = {LOST_URLS: self._find_lost_urls(), _LOST_LAUNCH: self._find_lost_start()}
+            lost_urls, lost_start = self._find_lost_urls(), self._find_lost_start()
+
+        # Each app is judged alone, because the plan may have announced the loss for only some.
+        accepted_urls = {url: fault for url, fault in lost_urls.items() if self._accepts(LOST_URLS, (url.app,))}
+        if accepted_urls:
+            context.events.warn(f"warning: accepted: {_describe_urls(accepted_urls)}")
+            baseline.urls -= accepted_urls.keys()
 
         unaccepted: dict[str, str] = {}
-        for id, text in losses.items():
-            if not text:
-                continue
-            if not context.accepted.covers(Problem(id, (), text, may_be_accepted=True)):
-                unaccepted[id] = f"{id}: {text}"
-                continue
-            context.events.warn(f"warning: accepted: {text}")
-            if id == LOST_URLS:
-                baseline.urls = set()
-            else:
-                baseline.app_agent = ""
+        if other_urls := {url: fault for url, fault in lost_urls.items() if url not in accepted_urls}:
+            unaccepted[LOST_URLS] = f"{LOST_URLS}: {_describe_urls(other_urls)}"
+        if lost_start and self._accepts(_LOST_LAUNCH, ()):
+            context.events.warn(f"warning: accepted: {lost_start}")
+            baseline.app_agent = ""
+        elif lost_start:
+            unaccepted[_LOST_LAUNCH] = f"{_LOST_LAUNCH}: {lost_start}"
 
         if not unaccepted:
             return None
         headline = f"{context.action} has made all its changes, but this worked before and does not now:"
-        lines = [headline, *unaccepted.values(), *messages.describe_change(baseline)]
+        lines = [headline, *unaccepted.values(), *messages.describe_change(self.observer, baseline)]
         return after.BrokenAppsError("\n".join(lines), fix=messages.advise(context.action, unaccepted))
 
-    def _find_lost_urls(self) -> str:
-        """Return a description of the baseline's URLs that keep failing, or ""."""
+    def _accepts(self, id: str, apps: tuple[str, ...]) -> bool:
+        problem = Problem(id, (), "the check has not passed", apps=apps, may_be_accepted=True)
+        return self.observer.context.accepted.covers(problem)
+
+    def _find_lost_urls(self) -> dict[UrlRequest, str]:
+        """Return the baseline's URLs that keep failing, each with its fault."""
         observer, baseline = self.observer, self.baseline
         ingresses = {Ability(Role.INGRESS, Kind.SERVES, host.name) for host in observer.cluster.with_role(Role.INGRESS)}
         baseline.urls = {url for url in baseline.urls if Ability(Role.INGRESS, Kind.SERVES, url.ingress) in ingresses}
@@ -100,7 +111,8 @@ class UserChecks:
 
         deadline = time.monotonic() + URL_SECONDS
         while True:
-            faults = urls.send_requests(observer, [url for url in baseline.urls if url.ingress in due_hosts])
+            due = [url for url in baseline.urls if url.ingress in due_hosts]
+            faults = urls.send_requests(observer, due, seconds=ANSWER_SECONDS[1])
             for request in (request for request in faults if faults[request] == urls.AWAITS_ACME):
                 observer.note(f"{request} was not checked: {urls.AWAITS_ACME}")
             baseline.urls -= {request for request, fault in faults.items() if fault in ("", urls.AWAITS_ACME)}
@@ -114,9 +126,7 @@ class UserChecks:
 
         if unanswered := sorted(map(str, baseline.urls - faults.keys())):
             observer.note(f"not checked, for lack of an answer: {list_some(unanswered, 'URLs')}")
-        lines = sorted(f"\n  - {printable_line(f'{url}: {faults[url]}')}" for url in baseline.urls & faults.keys())
-        more = f"\n  - and {len(lines) - MAX_LISTED_NAMES} more" if len(lines) > MAX_LISTED_NAMES else ""
-        return f"these URLs no longer answer a client:{''.join(lines[:MAX_LISTED_NAMES])}{more}" if lines else ""
+        return {url: faults[url] for url in baseline.urls & faults.keys()}
 
     def _find_lost_start(self) -> str:
         """Return why a new app no longer starts, or "". A single failure proves nothing."""
@@ -153,3 +163,9 @@ class UserChecks:
     def _fetch_listing(self) -> Listing | None:
         hosts = [host for host in self.observer.list_reachable_hosts() if host.has(Role.MARATHON)]
         return listing.fetch_in_run(self.observer.run, hosts)
+
+
+def _describe_urls(faults: Mapping[UrlRequest, str]) -> str:
+    lines = sorted(f"\n  - {printable_line(f'{url}: {fault}')}" for url, fault in faults.items())
+    more = f"\n  - and {len(lines) - MAX_LISTED_NAMES} more" if len(lines) > MAX_LISTED_NAMES else ""
+    return f"these URLs no longer answer a client:{''.join(lines[:MAX_LISTED_NAMES])}{more}"

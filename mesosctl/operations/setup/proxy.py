@@ -22,7 +22,7 @@ from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report, Status
 from mesosctl.operations import proxy_gate
-from mesosctl.operations.base import Outcome, Plan, StepsOperation
+from mesosctl.operations.base import Impact, Outcome, Plan, PlannedRun, StepsOperation
 from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.operations.setup import remaining_overrides
 from mesosctl.operations.setup.restored_proxies import announce_restored_proxies
@@ -69,6 +69,9 @@ class SetProxy(StepsOperation):
         self._announce_edit(context)
         plan = super().plan(_select_same_hosts(context, context.with_inventory(text)))
         return replace(plan, changes_this_machine=True)
+
+    def impact(self, plan: Plan, context: ClusterReader) -> Impact:
+        return super().impact(plan, plan.changes[0].context)
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         # Use the context that the plan was made with, because only that context has the edited inventory.
@@ -142,6 +145,13 @@ class UnsetProxy(StepsOperation):
         steps = [_make_unset_step(step) for step in STEPS]
         super().__init__(action="proxy unset", steps=steps, question="Restore the previous proxy settings?")
         self._offers_edit = offers_edit
+
+    def list_applied_runs(self, plan: Plan) -> Sequence[PlannedRun]:
+        context = plan.changes[0].context
+        return [PlannedRun(replace(context, cluster=_without_proxy(context.cluster)), STEPS)]
+
+    def impact(self, plan: Plan, context: ClusterReader) -> Impact:
+        return Impact(desired_cluster=_without_proxy(context.cluster), stages={"proxy"})
 
     def preview(self, plan: Plan, context: ClusterReader) -> Plan:
         announce_restored_proxies(context)
@@ -261,9 +271,9 @@ def warn_of_outdated_apps(context: ClusterWriter) -> None:
     with context.on(*agents).open_run() as run:
         running = proxy_processes.gather(run, with_tasks=True)
     with context.apis() as apis:
-        apps = proxy_processes.find_outdated_apps(running.values(), apis)
-    if apps:
-        context.events.warn(f"warning: {proxy_processes.format_restart_advice(apps)}")
+        advice = proxy_processes.advise_on_restarts(running.values(), apis)
+    if advice:
+        context.events.warn(f"warning: {advice}")
 
 
 def explain_failures(context: ClusterReader, report: Report) -> None:

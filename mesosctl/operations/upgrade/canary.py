@@ -124,8 +124,9 @@ def merge_canary_report(report: Report, canary_report: Report) -> Report:
 
 
 def _blame_upgrade(report: Report) -> None:
-    """Give the canaries whose services did not recover the failure `upgrade`."""
+    """Give the canaries whose services did not recover the failure `upgrade`. No canary will keep its changes."""
     for host in report.hosts.values():
+        host.has_finished = False
         if host.failure and host.failure.cause == "lost-service":
             host.failure = replace(host.failure, cause="upgrade")
 

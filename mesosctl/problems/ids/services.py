@@ -40,6 +40,20 @@ IDS = (
         advice="Remove the host from the inventory, or turn monitoring off by removing `monitors`.",
     ),
     declare(
+        IdKind.REFUSAL,
+        "metrics-retention",
+        meaning="The host's Prometheus keeps metrics for longer than the default, but the inventory has no "
+        "`monitoring.retention`. The older metrics would be deleted.",
+        advice="Write the number of days that you want into `monitoring.retention`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "disk-headroom",
+        meaning="The agent's flag `gc_disk_headroom` is above 1. Every disk would count as short of space, so the "
+        "agent would delete the logs of all ended tasks.",
+        advice="Write a fraction, such as 0.1 for 10 %.",
+    ),
+    declare(
         IdKind.CAUSE,
         "alerts-undelivered",
         meaning="You may be missing alerts. Alertmanager does not answer, or it has failed to send a notification in "

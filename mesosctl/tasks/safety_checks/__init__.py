@@ -23,6 +23,7 @@ from mesosctl.tasks.firewall import site_services
 from mesosctl.tasks.safety_checks import (
     agents,
     authority,
+    deletions,
     disks,
     distribution,
     docker,
@@ -160,6 +161,8 @@ CHECKS = (
     SafetyCheck("masters", apply_to_ensembles(mesos.find_refusals), components_of_stages("configure", "masters")),
     SafetyCheck("agents", apply_to_ensembles(agents.find_refusals), components_of_stages("configure", "agents")),
     SafetyCheck("disks", apply_to_hosts(disks.find_refusals), components_of_stages("configure", "agents")),
+    SafetyCheck("headroom", apply_to_hosts(deletions.check_disk_headroom), components_of_stages("configure")),
+    SafetyCheck("retention", apply_to_hosts(deletions.check_metrics_retention), components_of_stages("monitoring")),
     SafetyCheck("Marathon", apply_to_ensembles(marathon.find_refusals), components_of_stages("configure", "marathons")),
     *map(_make_component_check, COMPONENTS),
     SafetyCheck("ownership", _check_ownership, _SETUP | _SERVICES, needs=[Extra.OCCUPANTS]),

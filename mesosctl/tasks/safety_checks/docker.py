@@ -129,6 +129,7 @@ def _refuse_harmful_change(host: str, engine: DockerFacts, change: daemon_change
         fix = f"{drain}. Move any data that you need. {resume}"
 
     if change.drain_reason and engine.info.get("ContainersRunning"):
+        fix = f"if you did not mean this change, put the old value back. Otherwise {fix}"
         yield Problem("docker-containers", (host,), change.drain_reason, fix)
     elif change.list_keys(Needs.RESTART) and engine.running and not (engine.info or engine.pending_change):
         what = "Docker is not responding, so a restart for its new settings might stop containers"

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from mesosctl.model.distribution import TARBALL, Tarball
 from mesosctl.settings import formats as form
 from mesosctl.settings import nodes
+from mesosctl.settings.cautions import Caution, is_changed, is_lowered, is_removed
 from mesosctl.settings.fields import inventory_key, setting
 from mesosctl.settings.kinds import BOOLEAN, Integer, ListOf, Text, Wrong
 from mesosctl.settings.reader import KeyPath, SettingsReader
@@ -97,7 +98,10 @@ class Mail:
 
     to: tuple[str, ...] = field(
         metadata=inventory_key(
-            ListOf(_MAIL_ADDRESS, minimum=1, example="ops@example.com"), "The recipients.", example="[ops@example.com]"
+            ListOf(_MAIL_ADDRESS, minimum=1, example="ops@example.com"),
+            "The recipients.",
+            example="[ops@example.com]",
+            cautions=[Caution(is_removed, "The removed recipient will get no alerts.")],
         )
     )
     sender: str = field(metadata=inventory_key(_MAIL_ADDRESS, "The sender.", name="from", example="alerts@example.com"))
@@ -129,6 +133,7 @@ class Alerts:
         ListOf(WebhookKind(), example="env:ALERT_WEBHOOK"),
         "URLs that receive each alert as a POST with Alertmanager's JSON.",
         example="[env:ALERT_WEBHOOK]",
+        cautions=[Caution(is_removed, "The removed webhook will get no alerts.")],
     )
     mail: Mail | None = setting(None, Section(Mail, finish=_check_mail), "Send alerts by mail.")
     heartbeat: Secret | None = setting(
@@ -136,6 +141,7 @@ class Alerts:
         WebhookKind(),
         "A URL that receives a POST every minute, so that an outside service notices when monitoring is down.",
         example="env:HEARTBEAT_URL",
+        cautions=[Caution(is_removed, "No outside service will notice when monitoring is down.")],
     )
     repeat: int = setting(4, Integer(1, 96), "Hours after which an alert that still fires is sent again.")
     port: int = setting(9093, form.PORT, "Port of Alertmanager.")
@@ -150,15 +156,28 @@ class Alerts:
 class Monitoring:
     """The section `monitoring`."""
 
-    port: int = setting(9090, form.PORT, "Port of Prometheus.")
+    port: int = setting(
+        9090,
+        form.PORT,
+        "Port of Prometheus.",
+        cautions=[Caution(is_changed, "Clients that connect to the old port will get no answer.")],
+    )
     node_port: int = setting(9100, form.PORT, "Port of the node exporter on every host.")
-    data_dir: str = setting("/var/lib/mesos-prometheus", form.DIRECTORY, "Directory of the metrics.")
-    retention: int = setting(15, Integer(1, 3650), "Days to keep metrics.")
+    data_dir: str = setting(
+        "/var/lib/mesos-prometheus",
+        form.DIRECTORY,
+        "Directory of the metrics.",
+        cautions=[Caution(is_changed, "Prometheus will not find the metrics in the old directory.")],
+    )
+    retention: int = setting(
+        15, Integer(1, 3650), "Days to keep metrics.", cautions=[Caution(is_lowered, "Older metrics will be deleted.")]
+    )
     alertmanagers: tuple[str, ...] = setting(
         (),
         ListOf(form.WEB_HOST, example="alerts.example.com:9093"),
         "Your own Alertmanagers, which receive the alerts.",
         example="[alerts.example.com:9093]",
+        cautions=[Caution(is_removed, "The removed Alertmanager will get no alerts.")],
     )
     alerts: Alerts = setting(
         Alerts(),

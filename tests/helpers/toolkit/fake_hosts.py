@@ -4,6 +4,8 @@ A fake host remembers the resources that it was given, and who has locked it. It
 that a test sets. Like a real host, it reports the extras among them only if it is asked for them.
 """
 
+import re
+import shlex
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -13,6 +15,8 @@ from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.extras import Extra, mark_not_gathered
+from mesosctl.model.applied_settings import parse_applied_settings
+from mesosctl.resources.program import APPLIED_SETTINGS
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import LoginMethod, TransportError, pool, ssh
 from mesosctl.transport.host_key_scan import HostKeyScan, State
@@ -35,6 +39,14 @@ class FakeHost:
         if lock and lock.held and not self.lock:
             raise TransportError("lock-lost", "this run has lost its lock", host=name)
         self.lock = lock.run if lock else self.lock
+
+    def store_settings(self, script):
+        """Keep the applied settings, if the script writes them."""
+        if written := re.search(rf"printf '%s.n' ('.*') >{APPLIED_SETTINGS}.new", script):
+            self.set_settings(shlex.split(written[1])[0])
+
+    def set_settings(self, text):
+        self.facts = replace(self.facts, record=replace(self.facts.record, settings=parse_applied_settings(text)))
 
 
 class _Connection(SimpleNamespace):
@@ -123,6 +135,7 @@ class FakeHosts(dict):
             if fake.lock and "\n! read_lock || say_holder" in program:
                 on_line(f"{nonce} held_by {fake.lock}|elsewhere|1|300|60||eve@elsewhere|upgrade|")
             if "tell stored yes" in program:
+                fake.store_settings(program)
                 on_line(f"{nonce} stored yes")
             on_line(f"{nonce} end")
 

@@ -178,6 +178,9 @@ class FakeServices(FakeWorkload):
             text = "" if script.startswith("rm") else shlex.split(script)[3]
             fake.facts = replace(fake.facts, record=replace(fake.facts.record, baseline=text))
             values.add_line("N stored yes")
+        elif "mesosctl/settings.json" in script and host.name not in self.read_only:
+            fake.store_settings(script)
+            values.add_line("N stored yes")
         elif script.startswith("faults marathon"):
             values.add_line("N error Error: the role is not in the master's list")
         elif "show_units" in script:

@@ -7,7 +7,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from mesosctl.operations.dependents.listing import PROBE_APP, PROBE_LABEL
+from mesosctl.clients.probe_app import PROBE_APP, PROBE_LABEL
 from mesosctl.operations.regressions import probe_app, user_checks
 from tests.helpers.toolkit.fake_workload import VERSION, answer, app
 
@@ -22,11 +22,11 @@ def make_certificate(name, *, days=30):
 
 
 class FakeUserAnswers:
-    """A test sets `url_lines`, `app_state` or `refusal`. They apply while a file of m1 has the text `trigger`."""
+    """A test sets `url_lines`, `app_state` or the code `refusal`. They apply while m1 has the text `trigger`."""
 
     def __init__(self, cluster, monkeypatch):
         self._cluster = cluster
-        self._good_lines = ["connected", *make_certificate("*.apps.example").splitlines()]
+        self._good_lines = ["connected", "answered", *make_certificate("*.apps.example").splitlines()]
         self.trigger = None
         self.url_lines, self.app_state, self.refusal = [], {}, ""
         self.url_requests = self.deployments = 0
@@ -47,9 +47,13 @@ class FakeUserAnswers:
         apps = self._cluster.apps
         if "/v2/deployments" in script:
             return answer([])
+        if "/v2/verdict" in script:
+            return answer({"refusals": [{"code": self.refusal}]})
         if "POST" in script:
             if PROBE_APP in apps or (is_broken and self.refusal):
-                return answer({"message": self.refusal}, 409 if PROBE_APP in apps else 422)
+                return answer(
+                    {"message": "no service port is free, says the limit 'apps'"}, 409 if PROBE_APP in apps else 422
+                )
             self.deployments += 1
             state = self.app_state if is_broken else {"tasksHealthy": 1}
             apps[PROBE_APP] = app(PROBE_APP, labels={PROBE_LABEL: "true"}, version=VERSION, **state)

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.clients.probe_app import PROBE_APP, PROBE_LABEL
 from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.dependents.listing import PROBE_APP, PROBE_LABEL
 from mesosctl.operations.regressions import urls
 from mesosctl.tasks.ingress.name_certificates import find_flaw
 from mesosctl.tasks.mesos.flags import agent_flags
@@ -33,11 +33,21 @@ def edit_marathon(cluster, **app_state):
     cluster.user.trigger, cluster.user.app_state = "env_vars_prefix", app_state
 
 
-def test_an_unanswered_url_is_asked_again_and_its_loss_can_be_accepted(cluster):
-    edit_ingress(cluster, [])
-    assert "not fully checked" in cluster.bootstrap()
-    cluster.user.url_lines = ["connected", "forbidden"]
-    assert "https://shop.apps.example/ of /web on m1: the ingress answers 403" in cluster.bootstrap(expect=1)
+@pytest.mark.parametrize(
+    ("lines", "fault"),
+    [
+        ([], "there is no answer"),
+        (["connected"], "there is no answer"),
+        (["connected", "answered", "forbidden"], "the ingress answers 403"),
+        (["connected", "answered", "late"], "the ingress answers 504"),
+    ],
+)
+def test_a_lost_url_fails_every_run_until_its_loss_is_accepted(cluster, lines, fault):
+    edit_ingress(cluster, lines)
+    for _ in range(2):
+        said = cluster.bootstrap(expect=1)
+        assert f"https://shop.apps.example/ of /web on m1: {fault}" in said
+        assert 'The way back: ingress.internal_networks: ["127.0.0.0/8", ' in said
     cluster.bootstrap("--accept", "lost-urls")
     assert (cluster.baselines, cluster.user.deployments) == ({}, 0)
 
@@ -45,8 +55,19 @@ def test_an_unanswered_url_is_asked_again_and_its_loss_can_be_accepted(cluster):
     cluster.bootstrap()  # what did not work before fails no run
 
 
+def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster):
+    cluster.apps["/old"] = app("/old", urls=[url("https://old.example/", "old.example")])
+    ingress, served = cluster.hosts["m1"], (make_certificate("old.example"),)
+    ingress.facts = replace(ingress.facts, tls=replace(ingress.facts.tls, ingress_certificates=served))
+    edit_ingress(cluster, ["connected", "answered", "forbidden"])
+    assert "/old (old.example) [lost-urls]" in cluster.bootstrap(expect=4)
+
+    assert "of /web on m1: the ingress answers 403" in cluster.bootstrap("--accept", "lost-urls", expect=1)
+    assert cluster.baselines
+
+
 def test_a_name_that_waits_for_acme_is_not_checked(cluster):
-    edit_ingress(cluster, ["connected", *make_certificate("fallback").splitlines()])
+    edit_ingress(cluster, ["connected", "answered", *make_certificate("fallback").splitlines()])
     assert "the certificate is not for this name" in cluster.bootstrap(expect=1)
     cluster.set("ingress.acme", {"accept_terms": True})
     assert "not checked: it waits for a certificate from ACME" in cluster.bootstrap()
@@ -69,7 +90,7 @@ def test_a_new_app_that_fails_twice_fails_the_run_until_the_revert(cluster):
 
 
 @pytest.mark.parametrize(
-    ("refusal", "full", "code"), [("", (), 1), ("", AGENTS, 0), ("the limit 'apps' is 4", (), 0), ("invalid", (), 1)]
+    ("refusal", "full", "code"), [("", (), 1), ("", AGENTS, 0), ("over-limit", (), 0), ("invalid", (), 1)]
 )
 def test_lack_of_room_for_the_app_is_no_loss(cluster, refusal, full, code):
     edit_marathon(cluster, tasks=[])

@@ -1,0 +1,93 @@
+"""Shows how an operation changes the settings that were last applied, and stores the new ones on the hosts.
+
+Each host keeps its own copy, which is written only after a run has succeeded there. So the comparison is also right for
+a colleague's clone, and after `--limit`, a failure or Ctrl-C. The copy is only shown, and decides nothing.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Sequence
+
+import msgspec
+
+from mesosctl.engine.probe import ask_without_failing
+from mesosctl.inventory import applied
+from mesosctl.model import Cluster, Host
+from mesosctl.model.applied_settings import AppliedSettings, SettingChange, SettingsByScope
+from mesosctl.model.report import Report, Status
+from mesosctl.operations.base import PlannedRun
+from mesosctl.operations.context import ClusterReader
+from mesosctl.resources.program import APPLIED_SETTINGS, STATE_DIR
+from mesosctl.support.text import host_list
+from mesosctl.templates.filters import sh
+
+
+def find_changes(run: PlannedRun, hosts: Collection[str] | None = None) -> list[SettingChange]:
+    """Return how a run's settings differ from those that its hosts, or only these `hosts`, have stored."""
+    cluster = run.context.cluster
+    new = {name: scopes for name, scopes in _list_settings(cluster, [run]).items() if hosts is None or name in hosts}
+    return applied.compare_settings(cluster, {name: _get_stored(run.context, name).scopes for name in new}, new)
+
+
+def show_changes(run: PlannedRun, dry_run: Report | None) -> list[SettingChange]:
+    """Show and return the changed settings of the hosts that a run changes. Without a `dry_run`, make one if needed."""
+    context = run.context
+    names = [host.name for host in context.limit.hosts if host.name in context.facts]
+    if not dry_run and (differing := {name for change in find_changes(run) for name in change.hosts}):
+        dry_run = context.on(*map(context.cluster.host, differing)).dry_run_steps(run.steps)
+        if dry_run.interrupted:
+            raise KeyboardInterrupt
+    if dry_run:
+        names = [name for name in names if name in dry_run.hosts and dry_run.hosts[name].count(Status.PENDING)]
+
+    stored = {name: _get_stored(context, name) for name in names if not context.facts[name].is_new_host}
+    # Every run needs at least one scope that concerns all hosts.
+    needed = {name for name, scope in applied.SCOPES.items() if scope.component in run.components and not scope.role}
+    if lacking := [name for name in stored if needed - stored[name].scopes.keys()]:
+        context.events.warn(
+            f"note: no earlier settings are stored on {host_list(lacking, 60)}, so edits are not listed"
+        )
+
+    if changes := find_changes(run, stored):
+        since = min(stored[name].time for change in changes for name in change.hosts)
+        context.events.show_setting_changes(since, changes)
+    return changes
+
+
+def store(context: ClusterReader, cluster: Cluster, runs: Sequence[PlannedRun], *, skipped: Collection[str]) -> None:
+    """Store the settings of `cluster` that these runs have applied, on all their hosts except the `skipped` ones."""
+    texts: dict[str, str] = {}
+    draft = f"{APPLIED_SETTINGS}.new"
+    now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
+    for name, scopes in _list_settings(cluster, runs).items():
+        old = _get_stored(context, name).scopes
+        # The settings of a lost role must not be compared with those that the role has when it returns.
+        kept = {scope: values for scope, values in old.items() if applied.concerns(scope, cluster.host(name))}
+        if name not in skipped and kept | scopes != old:
+            texts[name] = msgspec.json.encode(AppliedSettings(time=now, scopes=kept | scopes)).decode()
+
+    def build_script(host: Host) -> str:
+        # A host without a manifest has got nothing from mesosctl, and must stay without a trace.
+        write = f"printf '%s\\n' {sh(texts[host.name])} >{draft} && mv {draft} {APPLIED_SETTINGS}"
+        return f"if [ ! -f {STATE_DIR}/manifest ] || {{ {write}; }}; then tell stored yes; fi\n"
+
+    if texts:
+        hosts = list(map(cluster.host, texts))
+        with context.with_cluster(cluster).on(*hosts).open_run() as run:
+            answers, _ = ask_without_failing(run, hosts, build_script)
+        if failed := [name for name in texts if not (name in answers and answers[name].first("stored"))]:
+            where = f"{APPLIED_SETTINGS} on {host_list(failed, 60)}"
+            context.events.warn(f"note: could not write {where}, so a later plan may list this edit again")
+
+
+def _list_settings(cluster: Cluster, runs: Sequence[PlannedRun]) -> dict[str, SettingsByScope]:
+    components: dict[str, set[str]] = {}
+    for run in (run for run in runs if run.components):
+        for host in run.context.limit.hosts:
+            components.setdefault(host.name, set()).update(run.components)
+    return applied.list_settings(cluster, components) if components else {}
+
+
+def _get_stored(context: ClusterReader, name: str) -> AppliedSettings:
+    return context.facts[name].record.settings if name in context.facts else AppliedSettings()

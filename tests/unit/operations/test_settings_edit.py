@@ -1,0 +1,191 @@
+"""A plan lists the settings that differ from those of each host's last successful run."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from mesosctl.facts.mesos import ServiceConfiguration
+from mesosctl.operations import proxy_gate
+from mesosctl.operations.setup import remaining_overrides
+from tests.helpers.toolkit.fake_services import AGENT, MISTAKES, FakeServices
+
+HEADING = "Settings changed since the run of "
+PROXY = "http://192.0.2.9:8080/"
+
+
+@pytest.fixture
+def cluster(cli, monkeypatch):
+    monkeypatch.setattr(proxy_gate, "check_changed_proxy_settings", lambda *_, **__: None)
+    monkeypatch.setattr(remaining_overrides, "check_after_run", lambda *_: None)
+    return FakeServices(monkeypatch)
+
+
+def plan(cluster, *options, expect=2):
+    """Return the lines below the heading, with single spaces."""
+    listed = cluster.bootstrap(*options, command=["plan"], expect=expect).partition(HEADING)[2].partition("\n\n")[0]
+    return [" ".join(line.split()) for line in listed.splitlines()[1:]]
+
+
+def change_facts(cluster, name, topic, **values):
+    host = cluster.hosts[name]
+    host.facts = replace(host.facts, **{topic: replace(getattr(host.facts, topic), **values)})
+
+
+def test_roles_values_and_lost_lines_are_listed_with_their_cautions(cluster):
+    cluster.set("ingress.trusted_proxies", ["10.0.0.5"])
+    cluster.set("hosts.m2.roles", ["zookeeper", "master", "marathon", "ingress"])
+    cluster.bootstrap()
+
+    cluster.revert()
+    cluster.set("tasks.process_limit", 40)
+    cluster.set("hosts.a2.flags.gc_delay", "3weeks")
+    assert plan(cluster) == [
+        "m2 loses the role ingress",
+        "Clients that connect to this host will get no answer.",
+        "ingress.trusted_proxies removed 10.0.0.5/32 (the line is gone)",
+        "Clients behind the removed proxy may count as internal.",
+        "mesos.agent.flags.gc_delay unset → 3weeks on a2",
+        "tasks.process_limit unset → 40",
+        "A task that needs more processes and threads will fail when it next starts.",
+    ]
+
+
+def test_yes_the_json_and_the_audit_log_have_the_list(cluster):
+    cluster.set("ingress.timeout", 3)
+    [planned] = json.loads(cluster.bootstrap("-o", "json", command=["plan"], expect=2))["changed_settings"]
+    assert (planned["key"], planned["old"], planned["new"], planned["hosts"]) == ("ingress.timeout", 30, 3, ["m1"])
+
+    assert "ingress.timeout  30 → 3\n" in cluster.bootstrap()
+    run = json.loads(cluster.bootstrap("-o", "json", command=["audit"]))[-1]
+    assert run["changed_settings"] == [planned]
+    assert "ingress.timeout  30 → 3\n" in cluster.bootstrap("--run", run["run"], command=["audit"])
+    assert plan(cluster, expect=0) == []
+
+
+def test_a_limit_leaves_the_edit_to_the_other_hosts_and_stages(cluster):
+    cluster.set("mesos.agent.flags.gc_delay", "3weeks")
+    cluster.set("limits.nproc", 50000)
+    assert "gc_delay" not in cluster.bootstrap("--limit", "prepare")
+    cluster.bootstrap("--limit", "a1")
+    assert plan(cluster) == ["mesos.agent.flags.gc_delay unset → 3weeks on a2"]
+
+
+def test_a_host_that_was_down_keeps_its_edit_and_the_others_do_not(cluster):
+    cluster.set("limits.nproc", 50000)
+    cluster.hosts["a2"].is_up = False
+    cluster.bootstrap(expect=1)
+    cluster.hosts["a2"].is_up = True
+    cluster.set("limits.nofile", 70000)
+    assert plan(cluster) == ["limits.nofile 65536 → 70000", "limits.nproc 32768 → 50000 on a2"]
+
+
+def test_a_failed_check_prints_the_way_back_until_the_revert(cluster):
+    stored = {name: host.facts.record.settings for name, host in cluster.hosts.items()}
+    cluster.set(*MISTAKES["no task starts"])
+    for _ in range(2):
+        assert "The way back: no mesos.agent.flags.executor_registration_timeout\n" in cluster.bootstrap(expect=1)
+    assert {name: host.facts.record.settings for name, host in cluster.hosts.items()} == stored
+
+    cluster.revert()
+    assert HEADING not in cluster.bootstrap()
+
+
+def test_ctrl_c_records_nothing(cluster):
+    def interrupt(host, service):
+        if (host, service) == ("a1", AGENT):
+            raise KeyboardInterrupt
+
+    cluster.set("mesos.agent.flags.gc_delay", "3weeks")
+    cluster.on_restart = interrupt
+    cluster.bootstrap(expect=130)
+    assert plan(cluster)[0].startswith("mesos.agent.flags.gc_delay unset → 3weeks")
+
+
+def test_the_proxy_commands_show_and_record_only_the_proxy(cluster):
+    cluster.set("ingress.timeout", 50)
+    said = cluster.bootstrap(PROXY, command=["proxy", "set", "--yes"])
+    assert f"proxy.http   unset → {PROXY}" in said
+    assert "ingress.timeout" not in said
+    assert plan(cluster) == ["ingress.timeout 30 → 50"]
+
+    assert f"proxy.http   {PROXY} → unset" in cluster.bootstrap(command=["proxy", "unset", "--yes"])
+    assert plan(cluster)[1] == f"proxy.http unset → {PROXY}"
+
+
+def test_a_new_route_of_a_download_is_announced(cluster):
+    cluster.set("proxy", {"http": PROXY, "no_proxy": ".other.example"})
+    for name in ("a1", "a2"):
+        settings = f"export http_proxy={PROXY}\nexport no_proxy='localhost,corp.example,other.example'"
+        change_facts(cluster, name, "proxy_files", settings=settings)
+    cluster.apps["/db"]["fetch"] = [{"uri": "http://me:word@files.corp.example:81/db.tgz"}, {"uri": "http://[bad"}]
+    cluster.apps["/web"]["fetch"] = [{"uri": "http://other.example/a"}, {"uri": "http://far.example/"}, {"uri": "/a"}]
+
+    said = cluster.bootstrap(command=["proxy", "set", "--dry-run"], expect=2)
+    assert f"unless that way works: /db (files.corp.example: direct → {PROXY})\n" in said
+
+
+@pytest.mark.parametrize("text", ["", "{", '{"format": 2, "scopes": {"": {}}}'])
+def test_a_missing_file_is_no_change_and_is_written_by_a_run_without_changes(cluster, text):
+    cluster.hosts["m1"].set_settings(text)
+    assert "no earlier settings" not in cluster.bootstrap(command=["plan"])
+    cluster.set("ingress.timeout", 50)
+    assert "no earlier settings are stored on m1," in cluster.bootstrap(command=["plan"], expect=2)
+
+    cluster.revert()
+    cluster.bootstrap()
+    cluster.set("ingress.timeout", 50)
+    assert plan(cluster) == ["ingress.timeout 30 → 50"]
+
+
+def test_a_stale_file_is_not_listed_for_a_host_that_stays_as_it_is(cluster):
+    stale = cluster.hosts["m1"].facts.record.settings
+    cluster.set("ingress.timeout", 50)
+    cluster.bootstrap()
+    change_facts(cluster, "m1", "record", settings=stale)
+    assert plan(cluster, expect=0) == []
+
+    cluster.set("mesos.agent.flags.gc_delay", "3weeks")
+    assert "ingress.timeout" not in cluster.bootstrap()
+    assert cluster.hosts["m1"].facts.record.settings.scopes != stale.scopes
+
+
+def test_a_file_that_cannot_be_written_fails_no_run(cluster):
+    cluster.read_only = {"a1"}
+    cluster.set("limits.nproc", 50000)
+    assert "could not write /var/lib/mesosctl/settings.json on a1" in cluster.bootstrap()
+
+
+def test_hosts_store_no_secret_and_no_local_path(cluster, monkeypatch):
+    monkeypatch.setenv("PASSWORD", "hidden-1")
+    cluster.set("ssh", {"user": "alice-hidden"})
+    cluster.set("docker.logins", {"r.example": {"username": "deploy", "password": "env:PASSWORD"}})
+    cluster.set("docker.settings", {"log-opts": {"splunk-token": "hidden-2", "splunk-url": "https://s/?k=hidden-3"}})
+    cluster.bootstrap()
+
+    stored = b"".join(msgspec.json.encode(host.facts.record.settings) for host in cluster.hosts.values()).decode()
+    assert all(text in stored for text in ("env:PASSWORD", "splunk-token", "https://s/?***"))
+    assert not any(text in stored for text in ("hidden", str(Path.cwd()), "http_credentials", "mesos.tls"))
+
+
+@pytest.mark.parametrize(
+    ("days", "retention", "options", "code"),
+    [(90, None, (), 4), (90, None, ("--accept", "metrics-retention"), 2), (90, 15, (), 2), (15, None, (), 2)],
+)
+def test_a_lost_retention_is_refused_unless_it_is_meant(cluster, days, retention, options, code):
+    cluster.set("monitors", ["m1"])
+    if retention:
+        cluster.set("monitoring.retention", retention)
+    change_facts(cluster, "m1", "record", metrics_days=days)
+    said = cluster.bootstrap(*options, command=["plan"], expect=code)
+    assert ("write `retention: 90`" in said) == (code == 4)
+
+
+@pytest.mark.parametrize(("value", "present", "code"), [("10", "0.1", 4), ("10", "10", 2), ("1", "0.1", 2)])
+def test_a_headroom_above_one_is_given_to_no_further_agent(cluster, value, present, code):
+    cluster.set("hosts.a1.flags.gc_disk_headroom", value)
+    change_facts(cluster, "a1", "mesos", agent=ServiceConfiguration(flags={"gc_disk_headroom": present}))
+    assert ("more than the whole disk" in cluster.bootstrap(command=["validate"])) == (value == "10")
+    assert ("[disk-headroom]" in cluster.bootstrap(command=["plan"], expect=code)) == (code == 4)
