@@ -9,6 +9,7 @@ import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from mesosctl.resources.program import APPLIED_SETTINGS
 from tests.cluster.conftest import PROXY
 from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, play, run
@@ -30,7 +31,9 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_pa
 
         site.edit(lambda document: document.update(limits={"nofile": 70000}))
         assert site.changed("bootstrap", "--yes")
+        site.sh("h1", f"test -s {APPLIED_SETTINGS}")
         assert play(site) == dict.fromkeys(roles, 0)
+        site.sh("h1", f"test ! -e {APPLIED_SETTINGS}")
 
         own = tmp_path / "own.yml"
         task = {"ansible.builtin.raw": "true", "changed_when": True, "notify": "Restart ZooKeeper"}

@@ -8,6 +8,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from mesosctl.resources.program import APPLIED_SETTINGS
 from mesosctl.tasks.record.revision import BASELINE
 from tests.cluster.labs import initialized
 from tests.helpers.waiting import eventually
@@ -25,6 +26,18 @@ instances: 2
 constraints: [[hostname, UNIQUE], [rack, UNLIKE, R1]]
 labels: {HAPROXY_GROUP: internal, HAPROXY_0_VHOST: back.edits.test}
 portDefinitions: [{port: 0, labels: {VIP_0: "/back:80"}}]
+"""
+SLOW_APP = """\
+id: /slow
+cmd: |
+  exec python3 -c 'import http.server as h, os, time
+  class Handler(h.BaseHTTPRequestHandler):
+      def do_GET(self): time.sleep(2); self.send_error(503)
+  h.ThreadingHTTPServer(("", int(os.environ["PORT0"])), Handler).serve_forever()'
+cpus: 0.01
+mem: 64
+labels: {HAPROXY_GROUP: internal, HAPROXY_0_VHOST: slow.edits.test}
+portDefinitions: [{port: 0}]
 """
 
 
@@ -115,6 +128,30 @@ def test_an_ingress_that_turns_its_clients_away_fails_every_run(cluster):
             errors = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED).stderr
             for scheme in ("http", "https"):
                 assert f"{scheme}://back.edits.test/ of /back on h1: the ingress answers 403" in errors
+
+
+def test_a_timeout_that_an_app_cannot_meet_fails_with_the_way_back(cluster, tmp_path):
+    (tmp_path / "slow.yaml").write_text(SLOW_APP)
+    cluster.mesosctl("app", "apply", str(tmp_path / "slow.yaml"), "--stable", "0")
+    with edited(cluster, ingress=INGRESS | {"timeout": 1}):
+        errors = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED).stderr
+        assert "of /slow on h1: the ingress answers 504" in errors
+        assert "The way back: ingress.timeout: 30" in errors
+
+    # The app's own 503 blames no edit.
+    with edited(cluster, ingress=INGRESS | {"timeout": 20}):
+        assert "ingress.timeout  30 → 20" in cluster.mesosctl("bootstrap", "--yes").stdout
+    cluster.mesosctl("app", "destroy", "/slow", "--yes")
+
+
+def test_a_former_ingress_is_listed_and_leaves_no_loaded_unit(cluster):
+    before = cluster.inventory.read_text()
+    cluster.edit(lambda document: document["hosts"]["h2"]["roles"].append("ingress"))
+    assert "h2  gains the role ingress" in cluster.mesosctl("bootstrap", "--yes").stdout
+    cluster.inventory.write_text(before)
+    assert "h2  loses the role ingress" in cluster.mesosctl("bootstrap", "--yes").stdout
+    assert " loaded " not in cluster.sh("h2", "systemctl list-units --all --plain --no-legend 'mesos-ingress*'")
+    assert cluster.sh("h2", f"stat -c '%U %a' {APPLIED_SETTINGS}").split() == ["root", "600"]
 
 
 def test_urls_may_move_to_other_ports_and_get_a_new_certificate(cluster):
@@ -227,4 +264,4 @@ def test_reset_clears_the_baseline(cluster):
     assert {failure["cause"] for failure in fail_bootstrap(cluster).values()} == {"lost-launch"}
     cluster.sh("h1", f"test -s {BASELINE}")
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
-    cluster.sh("h1", f"test ! -e {BASELINE}")
+    cluster.sh("h1", f"test ! -e {BASELINE} && test ! -e {APPLIED_SETTINGS}")

@@ -109,19 +109,22 @@ def test_a_changed_flag_restarts_the_masters_one_at_a_time(cluster: Cluster) -> 
 
 
 @pytest.mark.slow
-def test_two_masters_do_not_restart_while_the_third_is_stopped(cluster: Cluster) -> None:
-    cluster.sh("h3", "systemctl stop mesos-master")
-    eventually(lambda: masters(cluster)["leaders"] and masters(cluster)["followers"])
-    before = {host: main_pid(cluster, host, "mesos-master") for host in ("h1", "h2")}
+def test_a_master_restarts_only_while_another_serves(cluster: Cluster) -> None:
+    for host in ("h2", "h3"):
+        cluster.sh(host, "systemctl stop mesos-master")
+    eventually(lambda: masters(cluster)["leaders"])
+    before = main_pid(cluster, "h1", "mesos-master")
     cluster.edit(lambda document: document.update(mesos={"master": {"flags": {"max_completed_frameworks": "8"}}}))
 
     hosts = cluster.report("bootstrap", "--yes", expect=1)["hosts"]
-    assert {hosts[host]["failure"]["cause"] for host in before} == {"quorum"}
-    assert before == {host: main_pid(cluster, host, "mesos-master") for host in before}
+    assert hosts["h1"]["failure"]["cause"] == "quorum"
+    assert main_pid(cluster, "h1", "mesos-master") == before
 
-    cluster.mesosctl("start-cluster")
+    cluster.sh("h2", "systemctl start mesos-master")
+    eventually(lambda: masters(cluster)["followers"])
     cluster.mesosctl("bootstrap", "--yes")
-    assert all(main_pid(cluster, host, "mesos-master") != pid for host, pid in before.items())
+    assert main_pid(cluster, "h1", "mesos-master") != before
+    cluster.mesosctl("start-cluster")
     cluster.green_status()
 
 

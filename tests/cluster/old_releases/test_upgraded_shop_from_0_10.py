@@ -189,8 +189,9 @@ def test_a_backup_without_volumes_interrupts_nothing(previous, shop):
 
 def test_an_upgrade_waits_for_a_stopped_master(cluster, previous, shop):
     with shop.unharmed("refused upgrade", previous):
-        cluster.sh("h3", "systemctl stop mesos-master")
-        eventually(lambda: all(previous.status()["masters"][part] for part in ("leaders", "followers")))
+        for host in ("h2", "h3"):
+            cluster.sh(host, "systemctl stop mesos-master")
+        eventually(lambda: previous.status()["masters"]["leaders"])
         refused = cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED)
         cluster.mesosctl("start-cluster")
     assert "no-spare-voter" in refused.stderr
@@ -224,6 +225,7 @@ def test_a_rollback_waits_for_a_release_that_removes_a_password(cluster, shop):
 def test_a_rollback_keeps_them_and_starts_a_stopped_master(cluster, previous, shop, stuck_deployments, slow_release):
     with shop.unharmed("rollback", previous):
         cluster.sh("h2", "systemctl stop mesos-master marathon")
+        cluster.sh("h3", "systemctl stop mesos-master")
         refused = cluster.mesosctl("rollback", "--yes", "--limit", "h1", expect=ExitCode.REFUSED)
         assert_runs_version(cluster, __version__)
 

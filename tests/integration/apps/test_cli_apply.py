@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.clients.probe_app import PROBE_APP, PROBE_LABEL
 from mesosctl.errors import ExitCode
 from tests.integration.app_commands import NOWHERE, Cli, sleeper
 from tests.integration.marathon import WAIT_SECONDS, alone, site
@@ -72,6 +73,13 @@ def test_a_group_is_applied_once_and_pruned_within_its_bounds(cli: Cli) -> None:
     assert cli.get("/v2/groups")["version"] == version
     cli("apply", "-", "--prune", "--yes", given=smaller)
     assert ids(cli) == ["/shop/web", "/shopping"]
+
+
+def test_the_test_app_of_bootstrap_is_neither_listed_nor_pruned(cli: Cli) -> None:
+    web = sleeper("web", instances=0)
+    cli("apply", "-", *FAST, given=[web, sleeper(PROBE_APP, instances=0, labels={PROBE_LABEL: "true"})])
+    assert PROBE_APP not in cli("list") + cli("apply", "-", "--prune", "--group", "/", given=web)
+    assert ids(cli) == [PROBE_APP, "/web"]
 
 
 def test_a_failed_release_takes_back_everything_but_volumes(cli: Cli, programs: Programs) -> None:

@@ -12,6 +12,7 @@ from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.mesos import Mesos
 from mesosctl.model.report import Status
 from mesosctl.model.ssh import Keys
 from mesosctl.operations import hooks, workflow
@@ -21,6 +22,7 @@ from mesosctl.settings.references import Secret
 from mesosctl.tasks import Stage
 from mesosctl.transport import TransportError
 
+APACHE = {"distribution": "preinstalled", "mesos": Mesos(quorum=2)}
 NAMES = ("h1", "h2", "h3")
 SERVER = Service(name="server", manager="script", ready="[ ! -e /HOST/ill ]", ready_timeout=0, member="cat /HOST/mode")
 
@@ -69,7 +71,7 @@ class Hosts:
     def take(self, steps=STEPS, mode=APPLY, **prepared):
         self.programs = {name: [] for name in NAMES}
         members = tuple(Host(name=name, address=name, roles=frozenset({Role.MASTER, Role.ZOOKEEPER})) for name in NAMES)
-        cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members)
+        cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members, **APACHE)
         with ApplyingRun(cluster, Mock(connect=self._connect), action="test") as run:
             run.facts = dict.fromkeys(NAMES, replace(make_typical_facts("debian"), running=self.running))
             workflow.run_stages(run, steps, mode, prepared_cluster=replace(cluster, **prepared))

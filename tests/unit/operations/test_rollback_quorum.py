@@ -10,8 +10,10 @@ import yaml
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.status import status
+from mesosctl.model.distribution import MesosKind
 from mesosctl.operations.upgrade import steps, voters
 from mesosctl.resources.types import Service
+from mesosctl.tasks import quorum
 from mesosctl.tasks.common.former_version import make_discard_command
 from mesosctl.tasks.components import list_components
 from mesosctl.tasks.status import HostStatus, RoleState, ServiceState
@@ -111,6 +113,8 @@ class UpgradedHosts(fake_hosts.FakeHosts):
 
 @pytest.fixture
 def hosts(cli, monkeypatch):
+    """The masters need a majority, as Apache's do."""
+    monkeypatch.setattr(quorum, "MesosKind", Mock())
     return UpgradedHosts(monkeypatch)
 
 
@@ -249,6 +253,14 @@ def test_an_upgrade_that_costs_no_quorum_is_made(cli, outdated_hosts, down, unch
     outdated_hosts.down, outdated_hosts.unchanged = dict(down), unchanged
     cli(f"upgrade -y {options}")
     assert outdated_hosts.started
+
+
+@pytest.mark.parametrize(("stopped", "code"), [(SERVERS[2:], ExitCode.OK), (SERVERS[1:], ExitCode.REFUSED)])
+def test_an_upgrade_of_bundled_masters_needs_two_that_serve(cli, outdated_hosts, monkeypatch, stopped, code):
+    monkeypatch.setattr(quorum, "MesosKind", MesosKind)
+    outdated_hosts.down = {(name, MASTER): "inactive" for name in stopped}
+    cli("upgrade -y", code)
+    assert (("m1", MASTER) in outdated_hosts.started) == (code is ExitCode.OK)
 
 
 def test_an_upgrade_waits_for_a_master_that_briefly_knows_no_leader(cli, outdated_hosts, monkeypatch):

@@ -3,13 +3,17 @@
 import json
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import msgspec
 import pytest
 
+from mesosctl.ansible import gate as ansible
 from mesosctl.facts.mesos import ServiceConfiguration
+from mesosctl.inspection.proxy import proxy_processes
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.setup import remaining_overrides
+from mesosctl.resources.program import APPLIED_SETTINGS, Lock, Mode, compile_program
 from tests.helpers.toolkit.fake_services import AGENT, MISTAKES, FakeServices
 
 HEADING = "Settings changed since the run of "
@@ -189,3 +193,31 @@ def test_a_headroom_above_one_is_given_to_no_further_agent(cluster, value, prese
     change_facts(cluster, "a1", "mesos", agent=ServiceConfiguration(flags={"gc_disk_headroom": present}))
     assert ("more than the whole disk" in cluster.bootstrap(command=["validate"])) == (value == "10")
     assert ("[disk-headroom]" in cluster.bootstrap(command=["plan"], expect=code)) == (code == 4)
+
+
+@pytest.mark.parametrize(
+    ("action", "mode", "deletes"),
+    [
+        ("bootstrap", Mode(write=True), False),
+        ("reset", Mode(write=False, revert=True), False),
+        ("reset", Mode(write=True, revert=True), True),
+        ("rollback", Mode(write=True), True),
+        (ansible.ACTION, Mode(write=True), True),
+    ],
+)
+def test_what_changes_a_host_without_its_settings_deletes_them(action, mode, deletes):
+    lock = Lock(run="r", control_machine="m", seconds=9, owner="o", action=action)
+    assert (f"rm -f {APPLIED_SETTINGS}" in compile_program([], mode, nonce="n", step_timeout=9, lock=lock)) == deletes
+
+
+def test_the_advice_to_restart_says_which_apps_will_be_down(monkeypatch):
+    volume = {"container": {"volumes": [{"persistent": {"size": 1}}]}}
+    definitions = {
+        "/db": volume,
+        "/replicas": volume | {"instances": 3},
+        "/single": {"upgradeStrategy": {"minimumHealthCapacity": 0}},
+        "/web": {},
+    }
+    monkeypatch.setattr(proxy_processes, "find_outdated_apps", lambda *_: list(definitions))
+    monkeypatch.setattr(proxy_processes.specs, "fetch_definitions", lambda *_: definitions)
+    assert "\n    /db, /single will be down until" in proxy_processes.advise_on_restarts([], Mock())
