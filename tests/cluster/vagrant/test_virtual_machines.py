@@ -111,7 +111,7 @@ def test_the_job(site: Site) -> None:
     assert "verify vagrant: passed" in said["mesosctl verify --junit report.xml"]
     assert "/nginx_" in site.sh(SERVER, "journalctl --unit=vagrant-proxy"), "the agent has bypassed the proxy"
 
-    [task] = re.findall(rf"{site.agent.address}:\d+", said["mesosctl app apply examples/nginx.json"])
+    [task] = re.findall(rf"(?m)^  ({site.agent.address}:\d+)$", said["mesosctl app apply examples/nginx.json"])
     assert PAGE in eventually(lambda: read_page(task), ignoring=(OSError,))
     assert "test container" not in site.type("mesosctl start-cluster")
 
