@@ -1,9 +1,9 @@
 # The network of mesos-names: `up` creates it, `repair` puts back what others have removed, and `down` removes it and all
 # that is left of the service.
-# The resolver has the host's end of a link, and the VIPs are in a namespace at the other end. Without a default route
+# The resolver is at the host's end of a link, and the VIPs are in a namespace at the other end. Without a default route
 # there, only this host and the containers behind its NAT get answers. The network outlasts the service, so that open
 # connections survive a restart, and queries are refused at once instead of timing out.
-# The head sets name, network, resolver, gateway, vips, and ufw (1 if ufw must admit containers to the resolver).
+# The head sets name, network, resolver, link, gateway, vips, and ufw (1 if ufw must admit containers to the resolver).
 # It also defines delete_tree.
 # shellcheck shell=sh disable=SC2013,SC2154,SC3013
 set -eu
@@ -75,19 +75,23 @@ create_namespace() {
 	echo "$resolver $vips" >"$run/network"
 }
 
-# Keeps the namespace, in which HAProxy listens.
+# Keeps the namespace, in which HAProxy listens. The resolver's address is a local route, and no address of the link,
+# because DNS servers such as BIND take port 53 on every address that an interface has. The link needs another one for
+# Docker's NAT. The namespace reaches the resolver through that one, because a host with arp_ignore answers for no other.
 connect() {
 	has_link || ip link add "$name" type veth peer name host netns "$name"
 	ip -n "$name" -batch - <<-END
 		link set lo up
-		address replace $gateway/30 dev host
+		address replace $gateway/29 dev host
 		link set host up
+		route replace $resolver via $link dev host
 		route replace local $vips dev lo
 	END
 	ip -batch - <<-END
-		address replace $resolver/30 dev $name
+		address replace $link/29 dev $name
 		link set $name up
-		route replace $vips via $gateway dev $name
+		route replace local $resolver dev $name proto kernel src $resolver
+		route replace $vips via $gateway dev $name src $resolver
 	END
 }
 

@@ -110,21 +110,23 @@ class NamesNetwork(NamedTuple):
     """The addresses of the link between the host and the network namespace that holds the VIPs."""
 
     resolver: str
-    """The address of the host's end of the link. The DNS resolver listens on this address."""
+    """The address on which the DNS resolver listens. It is a local route on the host's end of the link."""
     gateway: str
     """The address of the namespace's end of the link."""
     vips: str
     """The network that the VIPs belong to."""
+    link: str
+    """The address of the host's end of the link."""
 
 
 @functools.cache
 def split_network(settings: Names) -> NamesNetwork:
     """Return the addresses that are carved out of the inventory's `names.network`.
 
-    The lower half of that network provides the two addresses of the link. The upper half is for the VIPs.
+    The lower half of that network provides the single addresses. The upper half is for the VIPs.
     """
     lower, upper = IPv4Network(settings.network).subnets()
-    return NamesNetwork(str(lower[1]), str(lower[2]), str(upper))
+    return NamesNetwork(str(lower[1]), str(lower[2]), str(upper), link=str(lower[5]))
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -25,7 +25,7 @@ from tests.lookups.network import private_network
 
 INVENTORY = b"{name: c, hosts: {h: {roles: [zookeeper, master, marathon, agent]}}, names: {enabled: true}}"
 CLUSTER = read_bytes(INVENTORY, Path("inventory.yaml")).cluster
-RESOLVER, _, VIPS = service.split_network(CLUSTER.names)
+RESOLVER, _, VIPS, LINK = service.split_network(CLUSTER.names)
 A_VIP = "198.19.253.53"
 MASQUERADE = "POSTROUTING -s 172.17.0.0/16 ! -o docker0 -j MASQUERADE"
 SETUP = f"""
