@@ -16,9 +16,11 @@ change_settings() {
 	began=$(date +%s.%N) is_back='' result=1
 	prepare_change || return
 
-	if use_new && test_new && reload_new; then
+	if use_new && test_new; then
+		# No rollback follows this reload. Live-restore may be off by then, so a restart would stop the containers.
+		if reload_new; then result=0; else show_unconfirmed_reload; fi
 		commit_new || return
-		if resume_units; then result=0; fi
+		resume_units || result=1
 	else
 		roll_back
 	fi
@@ -34,6 +36,11 @@ use_new() {
 	activate_new && return
 	show_rejection
 	return 1
+}
+
+show_unconfirmed_reload() {
+	echo "Docker runs with the new settings, but has not confirmed the reload that ends their temporary live-restore."
+	echo "It may stay on until Docker restarts. Nothing was rolled back; see journalctl -u $service"
 }
 
 # roll_back: returns to the old settings, and says how that went.

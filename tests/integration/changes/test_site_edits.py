@@ -175,6 +175,20 @@ def test_a_new_engine_that_accepts_the_settings_needs_no_further_change(tmp_path
     assert host.apply(resources, PLAN) == host.apply(host.plan("bootstrap"), PLAN) == []
 
 
+def test_an_unconfirmed_last_reload_restarts_no_docker_without_live_restore(tmp_path):
+    host = DockerHost(tmp_path)
+    host.set_by_hand({"log-level": "warn"})  # with a file of the site, live-restore is only temporary
+    host.run("bootstrap")
+    host.docker_settings = {"dns": ["ours"]}
+    fake = host.locate("/local/bin/docker")
+    fake.write_text(fake.read_text().replace("'docker events'*) ", "'docker events'*) grep -q dns /run/loaded || "))
+
+    assert "has not confirmed the reload" in host.apply(host.plan("bootstrap"))[-1].message
+    assert not host.locate("/run/containers-stopped").exists()
+    assert host.read_settings("/run/started")["dns"] == ["ours"]
+    assert host.apply(host.plan("bootstrap"), PLAN) == []
+
+
 def test_the_sequences_edit_every_shared_file(tmp_path):
     edited = {find_pattern(path) for name in SYSTEMS for path in list_edited_paths(ChrootHost(tmp_path / name, name))}
     assert edited == {pattern for pattern in PATTERNS if not pattern.endswith(WITHOUT_SETTINGS)}
