@@ -17,6 +17,8 @@ class JavaFacts:
     path: str = ""
     version: str = ""
     """Such as 1.8.0_392 or 17.0.21. It is "" if Java was not started, or has failed with ZooKeeper's options."""
+    error: str = ""
+    """The first lines that Java has printed, if it has failed."""
     replaceable: str = ""
     """The program that /usr/bin/java leads to, if the installation of another Java may change that link."""
     alternatives: tuple[tuple[str, str], ...] = ()
@@ -46,6 +48,7 @@ def read(answer: PrintedValues) -> JavaFacts:
     return JavaFacts(
         path=answer.first("java_path"),
         version=answer.first("java_version"),
+        error=answer.first("java_error"),
         replaceable=answer.first("java_replaceable"),
         alternatives=tuple(answer.pairs("java_alternative")),
         zookeeper_home=answer.first("java_home"),

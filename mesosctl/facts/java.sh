@@ -4,11 +4,15 @@ if [ -n "$java_service" ] && locate java; then
 	note java_path "$_path"
 	if [ "$deep" = 1 ] || ! recorded "enabled $java_service"; then
 		# ZooKeeper is not root, and needs these modules and the first option. Java 8 has no modules, and ignores the
-		# variable. Without the second option, Java would leave a folder in /tmp.
+		# variable. Without the second option, Java would leave a folder in /tmp. A service has no options from a login.
 		set -- "$_path" -XX:+ExitOnOutOfMemoryError -XX:-UsePerfData -Xmx32m -version
 		! locate setpriv || [ ! -w / ] || set -- setpriv --reuid=65534 --regid=65534 --clear-groups "$@"
-		_out=$(cd / && JDK_JAVA_OPTIONS=--add-modules=java.management,java.naming,java.security.jgss,java.xml,jdk.unsupported \
-			timeout 60 "$@" 2>&1) && _out=${_out#* version \"} && note java_version "${_out%%\"*}"
+		if _out=$(cd / && unset JAVA_TOOL_OPTIONS _JAVA_OPTIONS &&
+			JDK_JAVA_OPTIONS=--add-modules=java.management,java.naming,java.security.jgss,java.xml,jdk.unsupported timeout 60 "$@" 2>&1); then
+			_out=${_out#* version \"} && note java_version "${_out%%\"*}"
+		else
+			note java_error "$(printf '%s\n' "$_out" | grep -v '^NOTE: Picked up' | head -n 2 | tr '\n' ' ')"
+		fi
 
 		_mode=
 		for _file in /var/lib/dpkg/alternatives/java /var/lib/alternatives/java; do

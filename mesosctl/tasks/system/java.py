@@ -1,7 +1,8 @@
 """Installs a Java runtime on the hosts that run ZooKeeper or Apache's Marathon.
 
 The inventory's `java.package` chooses the package, and `none` installs nothing. With `auto`, a host keeps its own Java
-if that is suitable. Otherwise it gets its system's default package, which ZooKeeper then starts by its path.
+if that is suitable, and otherwise gets its system's default package. Beside an unsuitable Java, ZooKeeper starts the
+package's by its path.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.mesos.python import runs_bundled
-from mesosctl.tasks.zookeeper.java import choose_default_package, find_java_home, find_oldest_release, needs_second_java
+from mesosctl.tasks.zookeeper.java import choose_package, find_java_home, find_oldest_release, needs_second_java
 from mesosctl.templates.filters import sh
 
 TITLE = "Java"
@@ -42,11 +43,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def _choose_package(cluster: Cluster, host: Host, facts: Facts) -> str:
     """Return the package that a host must have, or `none`."""
-    if cluster.java.package != "auto":
-        return cluster.java.package
-
-    package = choose_default_package(facts)
-    if not facts.java.path or find_java_home(cluster, host, facts):
+    package = choose_package(cluster, facts)
+    if cluster.java.package != "auto" or not facts.java.path or find_java_home(cluster, host, facts):
         return package
     # A package that is there stays among the resources, so that `reset` and `upgrade` know it.
     return package if package in facts.mesos.packages or package in facts.installed_packages else "none"
@@ -65,14 +63,18 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         command = "; ".join(f"sudo update-alternatives --set {link} {sh(target)}" for link, target in links)
         if not java.alternatives:
             command = f"sudo update-alternatives --install /usr/bin/java java {sh(java.replaceable)} 1; {command}"
-        fault = f"is version {java.release}" if java.release else "is incomplete, too old or closed to other accounts"
+        fix = f"to keep it for the other programs, run on the host: `{command}`"
+        if not find_java_home(cluster, host, host_facts):
+            fix = "set java.package to auto or to one of the distribution's OpenJDK packages, whose folders are known"
+
+        fault = f"is version {java.release}" if java.release else f"fails to start ({java.error or 'no message'})"
         yield Problem(
             "java-replaced",
             (name,),
             f"{find_java_service(cluster, host)} needs Java {find_oldest_release(cluster, host, host_facts)} or later "
-            f"here, and the host's {fault}. Installing {choose_default_package(host_facts)} could replace "
+            f"here, and the host's {fault}. Installing {choose_package(cluster, host_facts)} could replace "
             "/usr/bin/java for all programs",
-            f"to keep it for the other programs, run on the host: `{command}`",
+            fix,
             may_be_accepted=True,
         )
 
