@@ -267,6 +267,7 @@ class FactsReader(PrintedValues):
             pythons=tuple(dict.fromkeys((path, text.removeprefix("Python ")) for path, text in self.pairs("python"))),
             missing_programs=frozenset(self.all("missing_program")),
             needrestart=bool(self.first("needrestart")),
+            site_limits=dict(self.pairs("site_limit")),
             hardening=frozenset(self.all("hardening")),
             libc=self.first("libc"),
             java=java.read(self),

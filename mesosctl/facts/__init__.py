@@ -48,7 +48,9 @@ class PackageFacts:
     held: tuple[str, ...] = ()
     """Packages that the installation must change, but that the site has put on hold with `apt-mark`."""
     unmet_dependency: str = ""
-    """apt's first complaint about a dependency that it cannot satisfy with its present lists."""
+    """The package manager's first complaint about a package that it cannot install with its present lists."""
+    replaced_files: tuple[tuple[str, str], ...] = ()
+    """The name and a file of each service that the site has set up by hand, and that a package would replace."""
 
 
 @frozen()
@@ -123,6 +125,8 @@ class Facts:
     """The helper programs that mesosctl needs (`tasks.packages.tools.PROGRAMS`) and that are not installed."""
     needrestart: bool = False
     """Whether needrestart is installed, which restarts services after their libraries were upgraded."""
+    site_limits: Mapping[str, str] = field(default_factory=dict)
+    """For `nofile` and `nproc`, the file in which the site had set that limit for logins before mesosctl came."""
     hardening: frozenset[str] = frozenset()
     """The hardening features that are turned on. The possible names are `fips` and `fapolicyd`."""
     libc: str = ""

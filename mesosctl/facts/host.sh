@@ -121,6 +121,18 @@ for _file in "$S"/upload/*; do
 done
 for _name in $programs; do locate "$_name" || note missing_program "$_name"; done
 if [ -d /etc/needrestart/conf.d ]; then note needrestart 1; fi
+# Once mesosctl's file exists, its comments say which limits are the site's.
+if [ -f /etc/security/limits.d/mesosctl.conf ]; then
+	while read -r _key _name _value _file; do
+		[ "$_key $_name" != "# Keeps" ] || note site_limit "$_value ${_file#from }"
+	done </etc/security/limits.d/mesosctl.conf
+else
+	for _file in /etc/security/limits.conf /etc/security/limits.d/*.conf; do
+		[ ! -f "$_file" ] || while read -r _name _ _key _ || [ -n "$_name" ]; do
+			case "$_name $_key" in "* nofile" | "* nproc" | "root nofile" | "root nproc") note site_limit "$_key $_file" ;; esac
+		done <"$_file"
+	done
+fi
 
 # note_python PATH: notes an interpreter's version. Fails if it was built without a library that the runtime needs.
 note_python() {

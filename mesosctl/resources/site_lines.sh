@@ -24,7 +24,7 @@ find_own_lines() {
 	/etc/profile.d/proxy.sh) _own_lines='>((export |unset )?(https?|ftp|no)_proxy([= ]|$)|# shellcheck shell)' ;;
 	/etc/apt/*/90mesosctl-proxy) _own_lines='>acquire::(https?|ftp)::proxy[ :]' ;;
 	/etc/sudoers.d/mesosctl-proxy) _own_lines='>defaults env_keep.*http_proxy' ;;
-	/etc/security/*/mesosctl.conf) _own_lines='>(\*|root)[ 	]+(soft|hard|-)[ 	]+(nofile|nproc)' ;;
+	/etc/security/*/mesosctl.conf) _own_lines='>(\*|root)[ 	]+(soft|hard|-)[ 	]+(nofile|nproc)|># keeps (nofile|nproc) from ' ;;
 	/etc/needrestart/*/mesosctl.conf) _own_lines='qr..(.zookeeper|mesos-)' ;;
 	/etc/apt/*/docker.list | /etc/apt/*/mesos.list) _own_lines='^heading>' ;;
 	/etc/yum.repos.d/docker-ce.repo | /etc/yum.repos.d/mesos.repo) _headers='^\[' _own_lines='^.(mesos|docker-ce-[a-z]*).>' ;;

@@ -2,11 +2,11 @@
 
 They also apply to the programs that Mesos' start scripts start over SSH. The file has separate lines for root, because
 the wildcard `*` does not apply to root. Its format is described in limits.conf(5).
+
+A limit that the site has set for all users or for root is left to it, unless the inventory states that limit.
 """
 
 from __future__ import annotations
-
-from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
@@ -18,12 +18,8 @@ TITLE = "Limits"
 PATH = "/etc/security/limits.d/mesosctl.conf"
 
 
-class LimitLines(NamedTuple):
-    """The values for the file's template: the maximum numbers of open files and of processes."""
-
-    nofile: int
-    nproc: int
-
-
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [File(path=PATH, content=render(PATH, LimitLines(cluster.limits.nofile, cluster.limits.nproc)))]
+    values = {"nofile": cluster.limits.nofile, "nproc": cluster.limits.nproc}
+    kept = {key: file for key, file in facts.site_limits.items() if f"limits.{key}" not in cluster.origins.stated}
+    written = tuple((key, value) for key, value in values.items() if key not in kept)
+    return [File(path=PATH, content=render(PATH, written=written, kept=tuple(sorted(kept.items()))))]

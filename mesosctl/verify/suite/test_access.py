@@ -203,6 +203,9 @@ def test_agents_hold_no_private_key(host: Host, node: Node, cluster: Cluster) ->
 def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
     """Login sessions can open the declared number of files"""
     lines = host.check_output("cat /etc/security/limits.conf /etc/security/limits.d/*.conf 2>/dev/null || true")
+    if "# Keeps nofile from " in lines and "limits.nofile" not in cluster.origins.stated:
+        pytest.skip("the host keeps its own limit, because the inventory does not set limits.nofile")
+
     expected_limits = {
         (user, kind, "nofile"): str(cluster.limits.nofile) for user in ("*", "root") for kind in ("soft", "hard")
     }
