@@ -90,6 +90,15 @@ upgraded() {
 		upgrading && /^ [^ ]/ { print $1 }' | tr '\n' ' '
 }
 
+# added: prints the packages that the last rehearsal would newly install, including dependencies.
+added() {
+	printf '%s\n' "$_told" | awk '
+		$1 == "Inst" && $3 !~ /^\[/ { print $2 }
+		/^[A-Z][a-z ]*:$/ { installing = /^Installing/; next }
+		/^ *$/ || /^Transaction/ { installing = 0 }
+		installing && /^ [^ ]/ { print $1 }' | tr '\n' ' '
+}
+
 # openssh_for MANAGER UPGRADED: prints the versions of OpenSSH that have to be installed along with these upgrades. Up to
 # RHEL 9.3, ssh and sshd refuse to run with a newer OpenSSL, but their rpms do not say so. Only with a version does
 # `install` upgrade a package whatever dnf.conf says.
@@ -216,12 +225,15 @@ is_package_default() {
 	fi
 }
 
-# find_site_unit MANAGER PACKAGE: sets site_unit to a unit of the package that was enabled neither by mesosctl nor by the
-# package itself. Fails only if there is surely none.
+# find_site_unit MANAGER PACKAGE: succeeds if the site overrides the package's unit, or if one of its units was enabled
+# neither by mesosctl nor by the package itself. Sets site_reason, which says so. Fails only if there is surely none.
 find_site_unit() {
+	site_reason="its removal would stop the host's own $2.service"
+	! has_site_unit "$2" || return 0
+
 	if [ "$1" = apt ]; then _lister='dpkg-query -L'; else _lister='rpm -ql'; fi
 	if ! _contents=$($_lister "$2" 2>/dev/null); then
-		site_unit="its files cannot be listed to see whether a unit"
+		site_reason="its files cannot be listed to see whether one of its units is in use"
 		[ -z "$(missing "$1" "$2")" ]
 		return
 	fi
@@ -229,7 +241,7 @@ find_site_unit() {
 	for _unit in $(printf '%s\n' "$_contents" | sed -n 's/@\./@*./; s|.*/systemd/system/\([^/]*\)$|\1|p'); do
 		! recorded "enabled ${_unit%.service}" || continue
 		for _link in /etc/systemd/system/*.wants/$_unit /etc/systemd/system/*.requires/$_unit; do
-			site_unit=${_link##*/}
+			site_reason="${_link##*/} has been enabled since mesosctl installed it"
 			if [ -L "$_link" ] && ! is_package_default "$1" "$2" "$_link"; then return 0; fi
 		done
 	done
@@ -246,7 +258,7 @@ unpackages() {
 		if recorded "site-package ${_name%%=*}"; then
 			say "$1" note "${_name%%=*} stays installed, because the inventory has listed it"
 		elif find_site_unit "$2" "${_name%%=*}"; then
-			say "$1" note "${_name%%=*} stays installed, because $site_unit has been enabled since mesosctl installed it"
+			say "$1" note "${_name%%=*} stays installed, because $site_reason"
 		else
 			_gone="$_gone $_name"
 			continue

@@ -30,7 +30,9 @@ is_ready() { (eval "$1") >/dev/null 2>&1; }
 said() {
 	_since=--since=-1min
 	[ -z "${_began-}" ] || _since=--since=@$((_began - 5))
-	_said=$(journalctl --no-pager --quiet -n 2000 "$_since" -o cat "_SYSTEMD_UNIT=$1.service" 2>&1)
+	# The id is that of a program that could not be started. Its process may be gone before journald finds its unit.
+	_said=$(journalctl --no-pager --quiet -n 2000 "$_since" -o cat "_SYSTEMD_UNIT=$1.service" + "UNIT=$1.service" \
+		MESSAGE_ID=641257651c1b4ec9a8624d7a40a9e1e7 2>&1)
 	[ -n "$_said" ] || _said=$(journalctl --no-pager --quiet -n 15 "$_since" -u "$1.service" -o cat 2>&1)
 	printf '%s\n' "$_said" | grep -vE "^(Usage: |  +-|          |Accepted for |([a-z0-9_]+, )*[a-z0-9_]+,\$|([a-z0-9_]+, )+[a-z0-9_]+\$|[[:space:]]+(at|@|\.\.\.) |.*:ZOO_(INFO|WARN|DEBUG)@|.*: Failed with result )"
 }
@@ -60,7 +62,9 @@ why() {
 			said "$2" | tail -n 15
 		fi
 	} | grep . | grep -vxF -e "$_faults"
-	[ -z "$_faults" ] || printf '\n%s\n' "$_faults"
+	[ -z "$_faults" ] || echo
+	grep -ls '^ExecStart=.' /etc/systemd/system/"$2".service.d/*.conf | sed "s/\$/ overrides the unit's command/"
+	[ -z "$_faults" ] || printf '%s\n' "$_faults"
 }
 
 # is_invoked NAME: succeeds if it is clear, without asking systemd, that a unit runs. Only then does it have this link.

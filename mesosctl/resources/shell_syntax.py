@@ -10,7 +10,14 @@ import functools
 import re
 from typing import NamedTuple
 
-_CALLBACK_POSITIONS = {"trap": 1, "patiently": 2, "with_working_sources": 2, "say_unchanged": 2, "own_entries": 3}
+_CALLBACK_POSITIONS = {
+    "trap": 1,
+    "patiently": 2,
+    "spare_site_units": 2,
+    "with_working_sources": 2,
+    "say_unchanged": 2,
+    "own_entries": 3,
+}
 """The commands that call one of their arguments, and the number of that argument."""
 
 _KEYWORDS = frozenset(("!", "if", "then", "elif", "else", "while", "until", "do", "done", "fi", "esac"))

@@ -27,19 +27,17 @@ from mesosctl.resources.program import assemble_program
 from mesosctl.resources.types import PackageProgram, Packages, Resource
 
 SOFTWARE = tasks.get_stage("packages")
-"""The stage that installs packages."""
+"""The stage that installs most packages."""
+_STAGES_WITH_PACKAGES = (SOFTWARE, *map(tasks.get_stage, ("names", "ingress", "monitoring")))
 
 
-def add_package_facts(
-    cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE
-) -> Facts:
+def add_package_facts(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """Return a host's facts, with the prediction added as `facts.packages`.
 
-    The prediction covers the packages that `stage` installs. `execute` runs a shell program on the host. Raises
-    TransportError.
+    `execute` runs a shell program on the host. Raises TransportError.
     """
-    packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
-    to_install = (item for item in packages if not isinstance(item, PackageProgram))
+    resources = (item for stage in _STAGES_WITH_PACKAGES for item in tasks.resources_of(stage, cluster, host, facts))
+    to_install = (item for item in resources if isinstance(item, Packages) and not isinstance(item, PackageProgram))
     not_installed = [item for item in to_install if not facts.installed_packages.issuperset(item.names)]
     return replace(facts, packages=predict_side_effects(host, not_installed, execute))
 
@@ -54,7 +52,8 @@ def announce_upgrades(run: Run) -> None:
         if packages.upgraded:
             notes.append(f"the installation will also upgrade {', '.join(packages.upgraded)}")
         if packages.unmet_dependency:
-            notes.append(f"the installation may fail, because apt reports: {packages.unmet_dependency}")
+            manager = run.facts[host.name].package_manager
+            notes.append(f"the installation may fail, because {manager} reports: {packages.unmet_dependency}")
         elif packages.unforeseen:
             notes.append(
                 f"whether {', '.join(packages.unforeseen)} would replace or upgrade other packages is unknown until "
@@ -91,6 +90,7 @@ def parse_answer(answer: PrintedValues) -> PackageFacts:
         unforeseen=tuple(answer.first("unforeseen").split()),
         held=tuple(sorted({name for names in answer.all("held") for name in names.split()})),
         unmet_dependency=answer.first("unmet"),
+        replaced_files=tuple(answer.pairs("replaced_file")),
     )
 
 

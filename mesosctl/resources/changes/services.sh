@@ -176,8 +176,11 @@ remove_service() {
 # load_unit INDEX NAME: makes systemd read a new unit, or a masked one and its companions if _unmask is set.
 load_unit() {
 	_units=$2.service$masked_companions
-	[ -z "$_unmask" ] || _out=$(exec 2>&1; systemctl unmask $_units && systemctl unmask --runtime $_units) ||
-		fail "$1" "cannot unmask" "$_out"
+	[ -z "$_unmask" ] || _out=$(systemctl unmask $_units 2>&1) || fail "$1" "cannot unmask" "$_out"
+	# systemd 239 has already removed these masks, and rejects --runtime.
+	for _unit in ${_unmask:+$_units}; do
+		[ ! -c "/run/systemd/system/$_unit" ] || _out=$(systemctl unmask --runtime "$_unit" 2>&1) || fail "$1" "cannot unmask" "$_out"
+	done
 	systemctl daemon-reload
 }
 

@@ -22,19 +22,19 @@ from mesosctl.resources.types import Command, Packages, Resource
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.common.runtime_programs import INGRESS, NAMES
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.templates.filters import sh
 
 TITLE = "Names and ingress"
 ACME_CLIENT = "dehydrated"
 
-_PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
+_LIST_UNITS = 'units=unbound-resolvconf.service; has_site_unit unbound || units="unbound.service $units"'
+"""Shell code that lists the units of unbound's package, except one that the site overrides with its own."""
 _TIMER = "unbound-anchor.timer"
 """A systemd timer that comes with unbound's library on the RHEL family.
 
 Another program may have installed that library, so the timer is left alone if it is already enabled.
 """
-_MASKED = "[ -L /run/systemd/system/unbound.service ]"
-"""A shell test of whether unbound's unit is masked until the next reboot."""
+_MASKED = "[ -L /run/systemd/system/unbound-resolvconf.service ]"
+"""A shell test of whether those units are masked until the next reboot."""
 _EDIT_LINKS = "SYSTEMD_OFFLINE=1 systemctl"
 """systemctl without daemon-reloads. `--no-reload` would leave the two that Debian makes for a unit's init script."""
 
@@ -87,8 +87,9 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
         Command(
             name="unbound kept from starting at its installation",
             check=f"[ -x /usr/sbin/unbound ] || {_MASKED}",
-            apply=f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || {_EDIT_LINKS} mask --runtime {_TIMER}; }} "
-            f"&& {_EDIT_LINKS} mask --runtime {_PACKAGE_UNITS}",
+            apply=f"{_LIST_UNITS}; "
+            f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || {_EDIT_LINKS} mask --runtime {_TIMER}; }} "
+            f"&& {_EDIT_LINKS} mask --runtime $units",
         ),
         Packages(names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster)),
         # Unmask and disable the units. The timer is included only if the first command has masked it.
@@ -96,7 +97,7 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
             name=f"unbound disabled in favour of {NAMES.service}",
             check=f"! recorded 'package unbound' || {{ ! {_MASKED} && "
             f"{{ ! starts_at_boot unbound || find_site_unit {facts.package_manager} unbound; }}; }}",
-            apply=f"units={sh(_PACKAGE_UNITS)}; "
+            apply=f"{_LIST_UNITS}; "
             f'[ ! -L /run/systemd/system/{_TIMER} ] || units="$units {_TIMER}"; '
             f"{_EDIT_LINKS} unmask --runtime $units && "
             f'for unit in $units; do {_EDIT_LINKS} disable "$unit" 2>/dev/null || :; done && '

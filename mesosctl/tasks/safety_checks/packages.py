@@ -1,4 +1,4 @@
-"""The safety check that installing OS packages removes no other software from a host, and changes none on hold.
+"""The safety check that installing OS packages removes or replaces no other software, and changes none on hold.
 
 While facts are gathered, each host's package manager simulates the installation. If it would remove conflicting
 packages, the run is refused. The refusal's id lists those packages, so the operator's `--accept` allows removing
@@ -12,12 +12,31 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts, PackageFacts
 from mesosctl.model import Cluster
-from mesosctl.problems import Problem
+from mesosctl.problems import Problem, merge_problems
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _refuse_holds(cluster, facts)
     yield from _refuse_removals(cluster, facts)
+    yield from merge_problems(_refuse_replacements(facts))
+
+
+def _refuse_replacements(facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal for each service of the site whose unit, init script or program a package would replace."""
+    for name, host_facts in facts.items():
+        paths_by_service: dict[str, list[str]] = {}
+        for service, path in host_facts.packages.replaced_files:
+            paths_by_service.setdefault(service, []).append(path)
+
+        for service, paths in paths_by_service.items():
+            yield Problem(
+                "service-foreign",
+                (name,),
+                f"a package would replace the host's own service {service}: {', '.join(paths)}",
+                f"use another host, or run that service from /etc/systemd/system/{service}.service with a program in "
+                "/usr/local, and delete these files. If you accept this, the service may stop, and no copy is kept",
+                may_be_accepted=True,
+            )
 
 
 def _refuse_holds(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -41,8 +60,9 @@ def _refuse_removals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[P
     hosts_by_packages: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:
         if host.name in facts and facts[host.name].packages.removed:
-            # Hosts that differ only in the packages to be upgraded share a refusal.
-            hosts_by_packages.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
+            # Hosts that differ only in what is upgraded or replaced share a refusal.
+            removals = replace(facts[host.name].packages, upgraded=(), replaced_files=())
+            hosts_by_packages.setdefault(removals, []).append(host.name)
 
     for packages, names in hosts_by_packages.items():
         listed = {package for name in names for package in cluster.list_packages(cluster.host(name))}
