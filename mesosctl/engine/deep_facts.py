@@ -75,6 +75,7 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
     return (
         interpreter.build_python_check()
         + render_script("engine/free_space.sh", {})
+        + render_script("facts/forward_chains.sh", {})
         + render_script("engine/prerequisites.sh", variables)
     )
 

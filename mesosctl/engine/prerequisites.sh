@@ -1,13 +1,14 @@
 # shellcheck shell=sh disable=SC2016,SC2154
-# What an installation needs of a host: its size and software, room for data, and a time service. It follows deep_facts.sh
-# and free_space.sh. The head sets data_folders (a line each), docker (1: Docker's data counts too), and docker_root
-# (the inventory's data-root).
+# What an installation needs of a host: its size and software, room for data, and a time service. It follows deep_facts.sh,
+# free_space.sh and facts/forward_chains.sh. The head sets data_folders (a line each), docker (1: Docker's data counts too),
+# and docker_root (the inventory's data-root).
 
 # docker_folders CONFIG: where the engine keeps its data, a line each. A new installation of Docker 29 leaves its images
 # to containerd, whose settings are in CONFIG; an engine that does not answer may be or become one.
 docker_folders() {
 	_info=${docker_storage-}
-	[ -n "$_info" ] || _info=$(timeout 5 docker info --format '{{.DockerRootDir}}|{{.DriverStatus}}' 2>/dev/null)
+	# A question would start an engine whose socket is active, and its containers with it.
+	[ -n "$_info" ] || [ "${docker_main_pid:-0}" = 0 ] || _info=$(timeout 5 docker info --format '{{.DockerRootDir}}|{{.DriverStatus}}' 2>/dev/null)
 	_data=${_info%%|*}
 	echo "${docker_root:-${_data:-/var/lib/docker}}"
 	# mesosctl lets a new engine keep its images in that root.
@@ -19,6 +20,7 @@ docker_folders() {
 
 if [ "$docker" = 1 ]; then
 	data_folders="$data_folders$nl$(docker_folders /etc/containerd/config.toml)"
+	list_forward_chains | sed -n "s/^all /$n blocking_chain /p"
 fi
 tell cpus "$(nproc)"
 sed -n "s/^MemTotal: *\([0-9]*\) kB/$n memory \1/p" /proc/meminfo

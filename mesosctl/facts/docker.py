@@ -17,7 +17,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.frozen import frozen
 
-_TASK_CONTAINER = re.compile(r"mesos-[0-9a-f]{8}-[0-9a-f]{4}-|mesosctl-probe-")
+TASK_CONTAINER = re.compile(r"mesos-[0-9a-f]{8}-[0-9a-f]{4}-|mesosctl-probe-")
 
 PARSER = "/usr/local/lib/mesosctl-apparmor/apparmor_parser"
 PARSER_DROP_IN = "/etc/systemd/system/docker.service.d/00-mesosctl-apparmor.conf"
@@ -108,7 +108,10 @@ class DockerFacts:
     dependent_units: tuple[str, ...] = ()
     """The active systemd units that stop with the engine, directly or through other units."""
     site_containers: tuple[str, ...] = ()
-    """The containers other than tasks: the running ones if the engine is `ours`, and all if it `is_started_by_us`."""
+    """The containers other than tasks: the running ones if the engine is `ours`, and all if it `is_started_by_us`.
+
+    In the second case, those that mesosctl has woken with the engine are left out.
+    """
     containers: tuple[str, ...] = ()
     """The running containers, which a restart of the daemon would stop.
 
@@ -121,6 +124,8 @@ class DockerFacts:
     """The MTU of containers on the default bridge of the running engine. Only `check` and `doctor` collect it."""
     no_forwarding_file: str = ""
     """The sysctl file that switches IP forwarding off. Only `check` and `doctor` collect it."""
+    blocking_chains: tuple[str, ...] = ()
+    """The forward chains that drop all of the containers' packets, as `TABLE CHAIN`. Only `check` collects them."""
     sources: tuple[AptSource, ...] = ()
     """The apt sources that point to Docker's repository. The source that mesosctl has written is left out."""
     uses_centos_8_folder: bool = False
@@ -196,6 +201,7 @@ def read(answer: PrintedValues) -> DockerFacts:
     live_restore, swarm, version = [*state.split(), "", "", ""][:3]
     settings = answer.all("docker_settings")
     info = _parse_object(answer.first("docker_report"))
+    names = set(answer.all("docker_name")) - set(answer.first("docker_woken").split())
     defaults = DockerFacts()
 
     return DockerFacts(
@@ -227,10 +233,11 @@ def read(answer: PrintedValues) -> DockerFacts:
         containerd_root=answer.first("docker_containerd_root") or defaults.containerd_root,
         has_containerd_images=bool(answer.first("docker_containerd_images")),
         dependent_units=tuple(sorted(answer.all("docker_unit"))),
-        site_containers=tuple(sorted(name for name in answer.all("docker_name") if not _TASK_CONTAINER.match(name))),
+        site_containers=tuple(sorted(name for name in names if not TASK_CONTAINER.match(name))),
         containers=tuple(sorted(task or name for name, task in answer.pairs("docker_container"))),
         recent_restart=_parse_recent_restart(answer),
         no_forwarding_file=answer.first("no_forwarding"),
+        blocking_chains=tuple(answer.all("blocking_chain")),
         bridge_mtu=int(mtu) if (mtu := answer.first("docker_mtu")).isdecimal() else None,
         sources=tuple(AptSource(*words) for line in answer.all("docker_source") if len(words := line.split()) == 4),
         uses_centos_8_folder=bool(answer.first("docker_centos_8")),

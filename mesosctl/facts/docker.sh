@@ -172,6 +172,7 @@ docker_engine() {
 	fi
 	if [ -z "$_is_ours" ]; then
 		[ -z "$_is_started" ] || docker_list_names --all
+		[ ! -f "$S/docker-woken" ] || note docker_woken "$(cat "$S/docker-woken")"
 	elif [ "${_said##* }" != 0 ]; then
 		docker_list_names
 	fi

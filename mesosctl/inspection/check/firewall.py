@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from mesosctl.inspection.check import HostView
 from mesosctl.inspection.check.packet_filter.ports import find_filtered_ports
+from mesosctl.model import Role
 from mesosctl.model.cluster import LATEST_EDITION
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import ports
@@ -19,6 +20,7 @@ from mesosctl.tasks.firewall.exposure import ExposedPort, find_exposed_ports
 def check_firewall(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host. There is an OK result only if there is nothing else to report."""
     results = [*_check_cluster_admitted(view), *_check_plain_rules(view), *check_task_ports(view)]
+    results += _check_forward_chains(view)
     for problem in site_services.find_warnings(view.cluster, {view.host.name: view.facts}):
         results.append(view.warning("firewall", problem.text, problem.fix))
     for exposure in find_exposed_ports(view.cluster, view.host, view.facts):
@@ -63,6 +65,25 @@ def _check_plain_rules(view: HostView) -> Iterator[Problem]:
         yield view.ok("firewall", f"{message} {_format_ports(needed)}")
     else:
         yield view.ok("firewall", "neither firewalld nor ufw is active")
+
+
+def _check_forward_chains(view: HostView) -> Iterator[Problem]:
+    """Warn of each forward chain that drops the packets of an agent's containers, and print the rules to add."""
+    if not view.host.has(Role.AGENT) or "docker" not in view.cluster.agent(view.host).containerizers:
+        return
+
+    for place in view.facts.docker_engine.blocking_chains:
+        table, _, chain = place.rpartition(" ")
+        if table == "iptables":
+            rules = [f"sudo iptables -I {chain} {option} docker0 -j RETURN" for option in ("-i", "-o")]
+        else:
+            table = f"the nftables table {table}"
+            rules = [f"sudo nft insert rule {place} {option} docker0 accept" for option in ("iifname", "oifname")]
+        yield view.warning(
+            "firewall",
+            f"the forward chain {chain} of {table} drops packets, so containers will have no network",
+            f"run on the host: `{'; '.join(rules)}`, and add these rules to the firewall's saved configuration",
+        )
 
 
 def _list_needed_ports(view: HostView) -> list[ports.Port]:

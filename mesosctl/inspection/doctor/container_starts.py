@@ -17,8 +17,8 @@ CANNOT_START = "container-runtime"
 _AT_ONCE = 32
 """A test container lasts less than two minutes, so it must not wait for those of a whole large cluster."""
 _PORT_FIX = (
-    "allow forwarding to Docker's bridge: `sysctl -w net.ipv4.ip_forward=1`, and no forward chain of the host's "
-    "firewall may drop those packets"
+    "let the host's forward chains accept packets from and to docker0; `mesosctl check` prints the rules for a chain "
+    "that drops them all. If forwarding is off, run `sysctl -w net.ipv4.ip_forward=1`"
 )
 _FIX = (
     "correct `docker.settings`, and run `mesosctl bootstrap`. If the fault is in the host's own settings, "

@@ -29,9 +29,8 @@ def probe_containers(
     `clients` has the Docker client of each agent. The connections come from other `hosts`, if there are any.
     """
     listener = read_compact_script("inspection/probes/probe_task.sh")
-    functions = container_probe.read_functions() + render_script(
-        "inspection/probes/published_ports.sh", {"listener": listener}
-    )
+    functions = container_probe.read_functions() + read_compact_script("facts/forward_chains.sh")
+    functions += render_script("inspection/probes/published_ports.sh", {"listener": listener})
 
     def call(commands: Mapping[str, str]) -> dict[str, str]:
         scripts = {name: f"docker={sh(clients.get(name, ''))}\n{functions}{text}\n" for name, text in commands.items()}

@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2016,SC2154
-# Lets a test container publish a port; see published_ports.py. It follows tasks/docker/container_probe.sh. The head
-# sets listener, the script of the test task. All that these functions start ends by itself within two minutes.
+# Lets a test container publish a port; see published_ports.py. It follows tasks/docker/container_probe.sh and
+# facts/forward_chains.sh. The head sets listener, the script of the test task. All that these functions start ends by
+# itself within two minutes.
 
 connects() { timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>/dev/null; }
 
@@ -61,14 +62,8 @@ name_obstacle() {
 		echo "forwarding is switched off (net.ipv4.ip_forward is 0)"
 		return
 	fi
-	{
-		# A chain named FORWARD is that of iptables, in which Docker itself sets the policy.
-		timeout 10 nft list ruleset | awk '
-			$1 == "table" { table = $2 " " $3 }
-			$1 == "chain" { chain = $2; forwards = 0 }
-			/hook forward/ { forwards = chain != "FORWARD" && table !~ /docker-bridges/ }
-			forwards && /drop|reject/ { print chain " of the nftables table " table; forwards = 0 }'
-		timeout 10 iptables -w -S DOCKER-USER | awk '/-j (DROP|REJECT)/ { print $2 " of iptables"; exit }'
-		timeout 10 iptables -w -S FORWARD | awk '/-j DOCKER(-FORWARD)?$/ { exit } /-j (DROP|REJECT)/ { print $2 " of iptables"; exit }'
-	} 2>/dev/null | sed 's/.*/the forward chain & drops packets/' | paste -s -d ';' - | sed 's/;/, and /g'
+	list_forward_chains | awk '{
+		place = $2 == "iptables" ? $3 " of iptables" : $4 " of the nftables table " $2 " " $3
+		printf "%sthe forward chain %s drops packets", (NR > 1 ? ", and " : ""), place
+	}'
 }

@@ -282,7 +282,7 @@ def _adjust_docker(step: Step, *, warns: bool) -> Step:
     """Return a copy of `step` that spares an engine which the site uses. With `warns`, it also names what will end."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        adjusted = removal.adjust_resources(step.resources(cluster, host, facts), facts.docker_engine)
+        adjusted = removal.adjust_resources(step.resources(cluster, host, facts), facts)
         return [*adjusted, *(removal.build_warnings(cluster, facts) if warns else ())]
 
     return Step(step.stage, resources)

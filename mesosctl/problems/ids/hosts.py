@@ -130,14 +130,22 @@ IDS = (
         IdKind.REFUSAL,
         "docker-forwarding",
         meaning="The host [routes or bridges traffic](host-changes.md#dockers-first-start) that Docker would drop, "
-        "at once or after a reboot.",
+        "at once or after a reboot. Or Docker's `firewall-backend: nftables` would not work there.",
         advice="Follow the message, or use another host as agent. If your own rules in the chain FORWARD accept that "
         "traffic, add `--accept docker-forwarding`.",
     ),
     declare(
         IdKind.REFUSAL,
+        "docker-dormant",
+        meaning="The host's Docker is stopped or removed, and its old containers would start with it. Their ports "
+        "would bypass the firewall.",
+        advice="Clear their restart policy with the command in the message. To start them, add `--accept "
+        "docker-dormant`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "firewall-unsaved",
-        meaning="Docker's first start reloads firewalld, which would close ports or services that are not saved.",
+        meaning="Docker's first start reloads firewalld, which would drop settings that are not saved.",
         advice="Save them with the command in the message. To give them up, add `--accept firewall-unsaved`.",
     ),
     declare(
@@ -176,8 +184,8 @@ IDS = (
         IdKind.REFUSAL,
         "service-foreign",
         meaning="The host already has a systemd unit, configuration or directory for a service such as Prometheus, "
-        "and [mesosctl did not create it](checks.md#what-belongs-to-mesosctl). Continuing could overwrite someone "
-        "else's installation.",
+        "and [mesosctl did not create it](checks.md#what-belongs-to-mesosctl). Or a package would replace a "
+        "service that was installed by hand, of which no copy is kept.",
         advice="Use another host or directory, or remove the existing installation. To let mesosctl take it over, add "
         "`--accept service-foreign`.",
     ),

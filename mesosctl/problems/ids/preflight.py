@@ -204,8 +204,8 @@ IDS = (
         IdKind.PREFLIGHT,
         "firewall",
         meaning="If firewalld or ufw is active, it has the cluster's rules, or `bootstrap` will add them. "
-        "No plain iptables or nftables rule blocks a port that the host needs. An agent with a public address has "
-        "[private task ports](../networks.md#who-can-reach-the-ports-of-apps).",
+        "No plain iptables or nftables rule blocks a port that the host needs, or all containers. An agent with a "
+        "public address has [private task ports](../networks.md#who-can-reach-the-ports-of-apps).",
         consequence="Closed ports keep the services from reaching each other. Ports that are open to everybody expose "
         "internal services.",
         advice="For firewalld or ufw, add `firewall: managed` to the inventory and run `mesosctl bootstrap`. "

@@ -2,8 +2,8 @@
 
 Begin with `repository`, which decides where the packages come from, and `engine`, which installs and configures them.
 `restart` restarts a running engine, and `live_restore` lets containers survive any restart. Docker's proxy settings are
-in `tasks/proxy`. `first_start` protects the host's other work, `apparmor` provides a program that some engines need,
-and `removal` decides what `reset` does to the engine.
+in `tasks/proxy`. `first_start` protects the host's other work, with `firewalld_reload` and `dormant`. `apparmor`
+provides a program that some engines need, and `removal` decides what `reset` does to the engine.
 
 For daemon.json, `daemon_state` reads what is mesosctl's, `daemon_change` computes the new content, the table in
 `daemon_keys` says what each key needs, and `daemon_writer` applies the result with the shell code of `daemon_script`.

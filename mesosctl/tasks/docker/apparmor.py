@@ -22,9 +22,9 @@ from mesosctl.tasks.common.notes import format_note, make_note
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.docker import containers, restart
 from mesosctl.tasks.docker.first_start import build_drop_in_reload
+from mesosctl.tasks.docker.removal import format_uninstallation_test
 from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates import render
-from mesosctl.templates.filters import sh
 
 _FAILING_VERSION = re.compile(r"20\.10\.\d+\+dfsg|(\d+:)?23\.0\.0-")
 """Matches Debian's builds of 20.10, and Docker's 23.0.0. Other engines do without AppArmor if it has no parser."""
@@ -132,14 +132,11 @@ def _make_restart_request(facts: Facts) -> Resource:
 
 def _make_removal(facts: Facts) -> Resource:
     """Return the command whose reversal deletes these files, unless the engine stays installed for the site."""
-    engine = facts.docker_engine
-    # In a dry run, an engine that would be removed is still there.
-    would_be_removed = f'(w=0 differs=; unpackages 0 apt {sh(engine.package)}; [ -n "$differs" ])'
     return Command(
         name="AppArmor's parser for Docker",
         check=":",
         apply=":",
-        revert_if=f"[ ! -e {sh(engine.path)} ] || {would_be_removed}",
+        revert_if=format_uninstallation_test(facts.docker_engine, "apt"),
         revert=f"delete_tree {_FOLDER} && rm -f {PARSER_DROP_IN} && "
         f"{{ rmdir {posixpath.dirname(PARSER_DROP_IN)} 2>/dev/null || :; }}",
         purpose=_PURPOSE,

@@ -1,4 +1,4 @@
-"""Decides what `reset` and `remove` do to a running Docker engine, and says what that means for the site.
+"""Decides what `reset` and `remove` do to a Docker engine, and says what that means for the site.
 
 An engine that mesosctl has installed is uninstalled. One that it has only started or enabled is stopped, unless the
 site has containers or units on it.
@@ -27,13 +27,15 @@ from mesosctl.tasks.docker import daemon_change, daemon_json, first_start, resta
 from mesosctl.templates.filters import sh
 
 
-def adjust_resources(resources: Sequence[Resource], engine: DockerFacts) -> list[Resource]:
+def adjust_resources(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
     """Return a step's resources without the stop of an engine that stays, or the restart of one that does not."""
+    engine = facts.docker_engine
+    resources = [adjusted for item in resources for adjusted in _adjust_drop_in(item, facts)]
     if not (engine.running or engine.restarting):
-        return list(resources)
+        return resources
     if _is_leaving(engine):
         return [item for item in resources if engine.restarting or not concerns_foreign_service(item, revert=True)]
-    return [_leave_to_site(item, engine) for item in resources]
+    return [_make_handover(engine) if _stops_engine(item, engine) else item for item in resources]
 
 
 def build_warnings(cluster: Cluster, facts: Facts) -> list[Resource]:
@@ -54,17 +56,35 @@ def _is_leaving(engine: DockerFacts) -> bool:
     return engine.ours or (engine.is_started_by_us and not may_serve_site)
 
 
-def _leave_to_site(item: Resource, engine: DockerFacts) -> Resource:
-    """Return the resource, or its replacement if undoing it would harm a site that keeps the engine."""
-    if isinstance(item, File) and item.path == first_start.get_drop_in_path(engine):
-        return Command(
-            name=f"mesosctl's record of {item.path}",
-            check=f"recorded 'created {item.path}'",
-            apply="false",
-            revert=f"forget 0 'created {item.path}' && forget 0 'created {posixpath.dirname(item.path)}'",
-            purpose=Purpose(Topic.SYSTEM, undo="keep the protection of the host's bridges, because Docker stays"),
-        )
-    return _make_handover(engine) if _stops_engine(item, engine) else item
+def format_uninstallation_test(engine: DockerFacts, manager: str) -> str:
+    """Return a shell test of whether the engine is gone. In a dry run, one that would be removed is still there."""
+    would_be_removed = f'(w=0 differs=; unpackages 0 {sh(manager)} {sh(engine.package)}; [ -n "$differs" ])'
+    return f"{{ [ ! -e {sh(engine.path)} ] || {would_be_removed}; }}"
+
+
+def _adjust_drop_in(item: Resource, facts: Facts) -> list[Resource]:
+    """Return the resource, or for the protection of the bridges, commands that keep it while Docker is installed."""
+    path = first_start.get_drop_in_path(facts.docker_engine)
+    if not (isinstance(item, File) and item.path == path):
+        return [item]
+
+    is_ours, forget = f"recorded 'created {path}'", f"forget 0 'created {path}'"
+    is_gone = format_uninstallation_test(facts.docker_engine, facts.package_manager)
+    deletion = Command(
+        name=path,
+        check=f"{is_ours} && {is_gone}",
+        apply="false",
+        revert=f"rm -f {path} && {forget} && ascend 0 {path}",
+        purpose=first_start.PURPOSE,
+    )
+    handover = Command(
+        name=f"mesosctl's record of {path}",
+        check=f"{is_ours} && ! {is_gone}",
+        apply="false",
+        revert=f"{forget} && forget 0 'created {posixpath.dirname(path)}'",
+        purpose=Purpose(Topic.SYSTEM, undo="keep the protection of the host's bridges, because Docker stays"),
+    )
+    return [deletion, handover]
 
 
 def _stops_engine(item: Resource, engine: DockerFacts) -> bool:
@@ -98,6 +118,5 @@ def _format_uninstallation_warning(facts: Facts) -> str:
         return warn
 
     # The package stays if the site needs it, which only the host can tell.
-    dry_run = f"w=0 differs=; unpackages 0 {sh(facts.package_manager)} {sh(engine.package)}"
     stays = format_note("Docker keeps running, and uses any proxy and settings of mesosctl until it restarts")
-    return f'if ({dry_run}; [ -n "$differs" ]); then {warn}; else {stays}; fi'
+    return f"if {format_uninstallation_test(engine, facts.package_manager)}; then {warn}; else {stays}; fi"
