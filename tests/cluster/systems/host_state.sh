@@ -7,6 +7,11 @@ find /proc/sys/net -type f -readable ! -path '*/neigh/*' ! -name nf_conntrack_co
 	-exec grep -sH . {} + | sed 's,^/proc/sys/,,' | tag sysctl
 { iptables-save && ip6tables-save; } | grep -E '^:[A-Z]+ DROP|^-A' | sed 's/ \[.*//' | tag rule
 nft list tables 2>/dev/null | grep -vE '^table ip6? (filter|nat|raw)$' | tag rule
+if systemctl is-active --quiet firewalld; then
+	{ firewall-cmd --list-all-zones && firewall-cmd --list-all-policies && firewall-cmd --info-ipset=admins; } |
+		awk '/^[^ \t]/ { owner = $1; next } /^\t/ { print owner, $0; next } { for (i = 2; i <= NF; i++) print owner, $1, $i }' | tag firewalld
+fi
+! systemctl is-active --quiet docker || docker ps --format '{{.Names}}' | tag container
 ls /sys/class/net | tag interface
 ip -o route | sed 's/ *linkdown//' | tag route
 ss -Hlntup | tr -s ' ' | sed -E 's/^([a-z]+) +[^ ]+ +[^ ]+ +[^ ]+ +([^ ]+) .*\(\("([^"]+)".*/\3 \1 \2/' | sed 's, $,,' | tag listener

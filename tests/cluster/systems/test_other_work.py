@@ -6,10 +6,8 @@ h1 bridges guests, h2 has a service on Java 8 and an incomplete Python, and h3 r
 from __future__ import annotations
 
 import hashlib
-import re
 import subprocess
 import tarfile
-from pathlib import Path
 
 import pytest
 
@@ -18,7 +16,8 @@ from mesosctl.lab import ImageKind, load
 from tests.cluster.apt import INSTALL
 from tests.cluster.conftest import page
 from tests.cluster.labs import initialized
-from tests.cluster.playbooks import play, run_playbook
+from tests.cluster.playbooks import play
+from tests.cluster.systems.site_work import add_work, collect_playbook_refusals, parse_refusals, reboot
 from tests.conftest import temporary_lab
 from tests.helpers.sites import lab_proxy
 from tests.helpers.tiers.demo import APP
@@ -27,13 +26,7 @@ from tests.integration.zookeeper_jars import install_java, jars
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(2400)]
 
-SITE_WORK = Path(__file__).with_name("site_work.sh").read_text()
 ROLES = dict.fromkeys(("h1", "h2", "h3"), "zookeeper master marathon agent")
-
-
-def add_work(cluster, host, *functions):
-    for function in functions:
-        cluster.sh(host, f"set -- {function}\n{SITE_WORK}")
 
 
 def add_java_8(cluster, host):
@@ -57,17 +50,6 @@ def assert_site_works(cluster):
     eventually(lambda: is_listening(cluster.entry("h2"), 9111))
 
 
-def parse_refusals(message):
-    """Return the host, the id and the advised command of each refusal."""
-    return re.findall(r"- (h\d): .*? \[([a-z-]+)\] .*?`(.*?)`", " ".join(message.split()))
-
-
-def collect_playbook_refusals(cluster, *arguments):
-    screen = run_playbook(cluster, *arguments, works=False)
-    print(screen)
-    return list(dict.fromkeys(parse_refusals(screen)))
-
-
 def follow_advice(cluster, **expected):
     """Check that `bootstrap` is refused with these ids by host, and run the commands that it prints."""
     message = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
@@ -75,13 +57,6 @@ def follow_advice(cluster, **expected):
     assert {host: id for host, id, _ in refusals} == expected, message
     for host, _, command in refusals:
         cluster.sh(host, f"! command -v dockerd && {command}")
-
-
-def reboot(cluster):
-    cluster.lab.stop(*ROLES)
-    cluster.lab.start(*ROLES)
-    for host in ROLES:
-        cluster.sh(host, "systemctl is-system-running --wait")
 
 
 def serves_nginx(cluster):
@@ -117,7 +92,7 @@ def test_the_sites_work_survives(state_home, tmp_path):
         assert "zookeeper" in cluster.sh("h2", "zkCli.sh ls /")
         assert_site_works(cluster)
 
-        reboot(cluster)
+        reboot(cluster, *ROLES)
         cluster.green_status()
         eventually(lambda: serves_nginx(cluster))
         cluster.mesosctl("plan")
@@ -125,7 +100,7 @@ def test_the_sites_work_survives(state_home, tmp_path):
 
         cluster.mesosctl("reset", "--data", "--yes-really", lab.name)
         assert_site_works(cluster)
-        reboot(cluster)
+        reboot(cluster, *ROLES)
         assert_site_works(cluster)
 
 
@@ -158,7 +133,7 @@ def test_the_ansible_roles_refuse_and_protect_the_same(state_home, tmp_path):
         cluster.comes_to_break(set())
         cluster.mesosctl("plan")
 
-        reboot(cluster)
+        reboot(cluster, *ROLES)
         cluster.green_status()
         assert_site_works(cluster)
 
