@@ -35,7 +35,7 @@ def test_only_packages_that_the_survey_has_not_found_are_rehearsed(cli, monkeypa
         reader.add_line(line)
     facts = replace(make_typical_facts("debian"), installed_packages=reader.build_facts().installed_packages)
     packages = [Packages(names=(name,), manager="apt") for name in ("a", "a=2", "b", "c", "d")]
-    monkeypatch.setattr(tasks, "resources_of", lambda *_: packages)
+    monkeypatch.setattr(tasks, "resources_of", lambda stage, *_: packages if stage.name == "monitoring" else [])
     monkeypatch.setattr(package_removals, "predict_side_effects", foresee := Mock())
     cluster = load_inventory(Path("inventory.yaml"))
     package_removals.add_package_facts(cluster, cluster.hosts[0], facts, Mock())
